@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"path"
 	"time"
 
 	"google.golang.org/grpc"
@@ -23,7 +24,7 @@ const (
 	quorumNoticesHeader = "norikv-quorum-notices"
 	// roleNoticesHeader makes it report its role.
 	roleNoticesHeader = "norikv-role-notices"
-	// readyHeader is in the response to such a stream, unless the node is older.
+	// readyHeader is in the response to such a stream.
 	readyHeader = "norikv-ready"
 	// quorumHeader is in the response to a health check while the node cannot.
 	quorumHeader = "norikv-quorum"
@@ -44,8 +45,7 @@ type accepted struct {
 }
 
 // open verifies the node's cluster, opens a stream and makes the pipeline available. It also returns the views.
-// end cancels ctx. Reading the cluster ID from the first view costs a round trip, but also works with
-// older nodes.
+// end cancels ctx.
 func (p *pipeline) open(ctx context.Context, end context.CancelCauseFunc) (grpc.ClientStream, *viewStream, error) {
 	timer := time.AfterFunc(connectTimeout, func() { end(errNoResponse) })
 	defer timer.Stop()
@@ -76,7 +76,7 @@ func (p *pipeline) open(ctx context.Context, end context.CancelCauseFunc) (grpc.
 		return nil, nil, p.reasonOf(ctx, err)
 	}
 	header, roundTrip := response.header, response.roundTrip
-	if err := p.checkCandidate(ctx, header[readyHeader], roundTrip); err != nil {
+	if err := p.checkCandidate(header[readyHeader]); err != nil {
 		return nil, nil, err
 	}
 	if !timer.Stop() {
@@ -107,10 +107,23 @@ func (p *pipeline) openViews(ctx context.Context) (*viewStream, error) {
 	if len(id) != clusterIDBytes {
 		return nil, fmt.Errorf("the node reported a cluster ID of %d bytes instead of %d", len(id), clusterIDBytes)
 	}
-	p.client.mu.Lock()
-	p.revision = response.View.ProtocolRevision
-	p.client.mu.Unlock()
+	if err := checkReleases(response.View); err != nil {
+		return nil, err
+	}
 	return &viewStream{pipeline: p, ctx: ctx, stream: stream, cluster: clusterID(id), latest: response.View}, nil
+}
+
+// checkReleases refuses a cluster with a live member before 0.7.0, which would ignore options. No node of revision 4
+// serves beside one.
+func checkReleases(view *norikvpb.ClusterView) error {
+	for _, node := range view.Nodes {
+		isOld, _ := path.Match("0.[0-6].*", node.Version)
+		if isOld && node.State == norikvpb.NodeState_NODE_STATE_ALIVE && view.ProtocolRevision < 4 {
+			return &Error{Code: ErrClusterMismatch, Message: fmt.Sprintf(
+				"%s runs %s; this client needs 0.7.0 or later. Upgrade the nodes first", node.NodeId, node.Version)}
+		}
+	}
+	return nil
 }
 
 // requestViews waits for the connection, and calls Meta.WatchCluster.

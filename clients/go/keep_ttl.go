@@ -6,7 +6,7 @@ import (
 )
 
 // KeepTTL makes a put keep the key's expiry, as an update does. A new key gets none. It excludes [TTL], and
-// [Client.Atomic] refuses it. It fails with [ErrUnimplemented] if a node is too old, or holds the feature level.
+// [Client.Atomic] refuses it.
 func KeepTTL() PutOption {
 	return putOption(func(r *row) error {
 		r.keepsTTL = true

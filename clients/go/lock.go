@@ -174,11 +174,7 @@ const keyIsGone = "its key has expired, or was deleted or overwritten"
 func (l *Lock) watch(renewed <-chan struct{}) {
 	_ = l.client.sleep(l.held, watchHolderAfter)
 	for l.held.Err() == nil {
-		err := l.awaitKeyGone(true)
-		if errors.Is(err, ErrUnimplemented) {
-			err = l.awaitKeyGone(false)
-		}
-		if err == nil {
+		if l.awaitKeyGone() == nil {
 			l.lose(keyIsGone)
 		}
 		select {
@@ -188,8 +184,8 @@ func (l *Lock) watch(renewed <-chan struct{}) {
 	}
 }
 
-func (l *Lock) awaitKeyGone(withExpiries bool) error {
-	request := WatchRequest{Keys: []string{l.key}, Initial: true, ProgressInterval: time.Second, Expiries: withExpiries}
+func (l *Lock) awaitKeyGone() error {
+	request := WatchRequest{Keys: []string{l.key}, Initial: true, ProgressInterval: time.Second, Expiries: true}
 	hasKey := false
 	for batch, err := range l.session.Watch(l.held, request) {
 		if err != nil {

@@ -53,8 +53,8 @@ func (c *Client) TryLock(ctx context.Context, key string, options ...LockOption)
 	return w.run(ctx, w.attempt)
 }
 
-// Lock waits until it has acquired a lock, also through an outage. Waiters are served in order of arrival, unless a
-// node is too old or holds the feature level. Locks are not reentrant.
+// Lock waits until it has acquired a lock, also through an outage. Waiters are served in order of arrival.
+// Locks are not reentrant.
 //
 // Only ctx limits the wait, not the client's timeout. Once Lock has returned, ctx has no effect on the lock.
 func (c *Client) Lock(ctx context.Context, key string, options ...LockOption) (*Lock, error) {

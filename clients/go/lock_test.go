@@ -46,22 +46,6 @@ func (w *network) hold(db *Client) *Lock {
 	return must(got.Lock, got.err)
 }
 
-// serveHolder responds to a waiter's get, and returns when that arrived. A zero expiry means that the key is absent.
-func (w *network) serveHolder(expiresAt time.Time) time.Time {
-	w.Helper()
-	n, frame := w.arrival()
-	if frame.Kinds[0] != kindGet {
-		w.Fatalf("the frame is %v", frame)
-	}
-	result := &norikvpb.ResultFrame{Ids: []uint32{frame.FirstId}, Statuses: []byte{1}, Indexes: []float64{1}}
-	if !expiresAt.IsZero() {
-		result.Statuses, result.Values = []byte{0}, [][]byte{nil}
-		result.ExpiryRows, result.ExpiriesMs = []uint32{0}, []float64{float64(expiresAt.UnixMilli())}
-	}
-	n.respond(frame, result)
-	return time.Now()
-}
-
 // wantElapsed allows for the polling interval of arrival.
 func (w *network) wantElapsed(since time.Time, want time.Duration) {
 	w.Helper()
@@ -198,39 +182,6 @@ func TestAcquisitionThatSucceedsAfterACancellationIsReleased(t *testing.T) {
 	})
 }
 
-func TestWaiterLooksAtExpiryAndAfterADeletionAndSurvivesErrors(t *testing.T) {
-	simulate(t, oneNode, func(w *network) {
-		result, later := startLock(w.Context(), w.connect().Lock), time.Now().Add(time.Hour)
-		n, frame := w.arrival()
-		n.fail(frame, noQuorum)
-		w.serveTxn(acquisition, rejected)
-		since := w.serveHolder(time.Now().Add(time.Second))
-		w.serveHolder(time.Now().Add(-time.Hour))
-		w.wantElapsed(since, time.Second)
-		w.serveHolder(later)
-		w.wantElapsed(since, time.Second+lockPollMin)
-		w.serveHolder(later)
-		w.wantElapsed(since, time.Second+lockPollMin+lockTTL)
-
-		// The first stream has timed out meanwhile.
-		w.nextWatch()
-		w.nextWatch().fail(norikvpb.ErrorCode_ERROR_CODE_COMPACTED)
-		w.serveHolder(later)
-		stream := w.nextWatch()
-		since = time.Now()
-		stream.send(`cursor: "c1" synced: true`)
-		w.serveHolder(later)
-		stream.send(`kinds: "\3" keys: "l" values: "" terms: 1 indexes: 1 cursor: "c2"`)
-		w.wantNoFrames(0)
-		stream.send(`kinds: "\2" keys: "l" values: "" terms: 1 indexes: 2 cursor: "c3"`)
-		w.serveHolder(time.Time{})
-		w.serveTxn(acquisition, granted)
-		w.wantSuccess((<-result).err)
-		<-stream.Context().Done()
-		w.wantElapsed(since, 0)
-	})
-}
-
 func TestWaitForALockEndsWithItsContextOrAPermanentError(t *testing.T) {
 	simulate(t, oneNode, func(w *network) {
 		db := w.connect()
@@ -285,16 +236,12 @@ func TestHolderLearnsFromItsWatchThatTheKeyIsGone(t *testing.T) {
 	}
 }
 
-func TestHolderOutlastsAnOldNodeAndAFailedWatch(t *testing.T) {
+func TestHolderOutlastsAFailedWatch(t *testing.T) {
 	simulate(t, oneNode, func(w *network) {
 		lock := w.hold(w.connect())
-		w.nextWatch().send("reset: true")
-		plain := w.nextWatch()
-		plain.fail(norikvpb.ErrorCode_ERROR_CODE_COMPACTED)
+		w.nextWatch().fail(norikvpb.ErrorCode_ERROR_CODE_UNIMPLEMENTED)
 		w.serveTxn(renewal, granted)
-		if again := w.nextWatch(); plain.request.Expiries || !again.request.Expiries {
-			w.Errorf("the requests are %v and %v", plain.request, again.request)
-		}
+		w.nextWatch()
 		w.wantSuccess(lock.Err())
 	})
 }

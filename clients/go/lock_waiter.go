@@ -22,7 +22,7 @@ const (
 //
 //  1. Send a claim. If that succeeds, return the lock.
 //  2. After a rejection with a ticket, poll: send a claim that the leader holds until it is this waiter's turn.
-//  3. After one without a ticket, the cluster has no queues. Wait for the holder to change (lock_fallback.go).
+//  3. After one without a ticket, pause. A cluster of 0.7.0 that is held at a low feature level has no queues.
 //  4. When the call ends without the lock, leave the queue and release a late success, in the background.
 //
 // Invariants:
@@ -85,7 +85,6 @@ func (w *waiter) run(ctx context.Context, acquire func(context.Context) (*Lock, 
 
 // wait repeats attempts until one succeeds or fails permanently.
 func (w *waiter) wait(ctx context.Context) (*Lock, error) {
-	fallback := holderWatch{client: w.client, key: w.key, interval: w.ttl}
 	// nil until the cluster has responded.
 	var mismatch *mismatchGrace
 	for failures, state := 0, "No node has responded"; ; {
@@ -100,10 +99,8 @@ func (w *waiter) wait(ctx context.Context) (*Lock, error) {
 		if failure, ok := errors.AsType[*Error](err); ok && failure.Code == ErrLocked {
 			failures, state, err = 0, "Another holder has it", nil
 			mismatch = new(mismatchGrace)
-			if w.ticket != 0 {
-				fallback.stop()
-			} else if w.id != nil {
-				err = fallback.awaitChange(ctx, failure.Current)
+			if w.ticket == 0 && w.id != nil {
+				_ = w.client.sleep(ctx, claimPauseMax)
 			}
 		}
 		if failure, ok := errors.AsType[*Error](err); ok && ctx.Err() == nil {

@@ -128,17 +128,14 @@ func TestPollsAreLimitedPerKeyAndBySize(t *testing.T) {
 	})
 }
 
-func TestWaiterJoinsTheQueueOnceTheClusterHasOne(t *testing.T) {
+func TestWaiterPausesWithoutATicket(t *testing.T) {
 	simulate(t, oneNode, func(w *network) {
 		startLock(w.Context(), w.connect().Lock)
 		w.nextClaim("").answer("failure {reason: REASON_CHECK current {term: 1 index: 2}}")
-		stream := w.nextWatch()
-		// This holder has another version.
-		w.serveHolder(time.Now().Add(time.Hour))
+		since := time.Now()
 		w.nextClaim("").queue(7)
-		if w.nextClaim("ticket: 7 wait_ms: 750"); stream.Context().Err() == nil {
-			w.Error("the watch is still open")
-		}
+		w.wantElapsed(since, claimPauseMax)
+		w.nextClaim("ticket: 7 wait_ms: 750")
 	})
 }
 

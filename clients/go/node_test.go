@@ -44,8 +44,6 @@ type node struct {
 	cluster atomic.Value
 	unready atomic.Bool
 	probes  atomic.Int32
-	// isOld makes the node report that it has neither transactions nor watch.
-	isOld atomic.Bool
 	// watches receives each new Kv.Watch stream.
 	watches chan *nodeWatch
 	// status is the response of Admin.Status, which fails while it is nil.
@@ -104,9 +102,6 @@ func (n *node) serveStatus(_ any, stream grpc.ServerStream) error {
 func (n *node) serveViews(_ any, stream grpc.ServerStream) error {
 	if text := n.cluster.Load().(string); text != "" {
 		view := &norikvpb.ClusterView{ClusterId: []byte(must(parseClusterID(&text)))}
-		if !n.isOld.Load() {
-			view.ProtocolRevision = txnRevision
-		}
 		if err := stream.SendMsg(&norikvpb.WatchClusterResponse{View: view}); err != nil {
 			return err
 		}
@@ -178,9 +173,6 @@ func (n *node) serveWatch(_ any, stream grpc.ServerStream) error {
 	watch := &nodeWatch{stream, n, new(norikvpb.WatchRequest), make(chan error, 1)}
 	if err := stream.RecvMsg(watch.request); err != nil {
 		return err
-	}
-	if n.isOld.Load() {
-		return status.Error(codes.Unimplemented, "no such method")
 	}
 	n.watches <- watch
 	select {

@@ -51,8 +51,6 @@ func (r *row) hasCondition() bool { return r.ifAbsent || r.hasVersion }
 
 // demands is what an encoded request asks of a node.
 type demands struct {
-	// revision is the lowest protocol revision that supports the request.
-	revision uint32
 	// wait is how long a healthy node may hold it.
 	wait time.Duration
 	// scan is the request if the operation fetches a page. It is read only to route the first attempt.

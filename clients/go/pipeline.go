@@ -69,8 +69,6 @@ type pipeline struct {
 	tried   bool
 	// reported is the cluster that the node last reported, and warned the foreign cluster that was last logged.
 	reported, warned clusterID
-	// revision is the protocol revision that the node reported before its stream opened.
-	revision uint32
 	// redirected holds the operations that only this pipeline may send.
 	redirected queue
 	// watches has the function that ends each synced watch stream on this node.
@@ -216,13 +214,6 @@ func (p *pipeline) take(now time.Time) *norikvpb.OperationFrame {
 			// The backup may contain the write's effect without its outcome, so a retry could apply it twice.
 			message := fmt.Sprintf("Cluster %v was replaced by the restored cluster %v", o.cluster, c.cluster)
 			notify(c.settle(o, &Error{Code: ErrUnavailable, Message: message, final: true}, nil))
-			continue
-		}
-		if p.revision < o.revision {
-			// The node would reject the request as invalid, or even end the stream.
-			message := fmt.Sprintf("The node at %s does not support %s; upgrade all nodes",
-				p.address, revisionFeatures[o.revision])
-			notify(c.settle(o, &Error{Code: ErrUnimplemented, Message: message}, nil))
 			continue
 		}
 		if p.isBehind && o.firstSent.IsZero() && p.responseTime.isTooLate(o, now) {

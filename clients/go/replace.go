@@ -164,7 +164,7 @@ func (p *pipeline) redial() {
 
 // checkCandidate returns an error if this is a candidate whose node is not ready. Any node that responds is better
 // than a silent one. ready is the stream's readyHeader. The caller does not hold core.mu.
-func (p *pipeline) checkCandidate(ctx context.Context, ready []string, roundTrip time.Duration) error {
+func (p *pipeline) checkCandidate(ready []string) error {
 	p.client.mu.Lock()
 	old := p.replaces
 	isSilent := old != nil && old.state == silent
@@ -177,14 +177,7 @@ func (p *pipeline) checkCandidate(ctx context.Context, ready []string, roundTrip
 		time.Sleep(tick)
 		return nil
 	}
-	if len(ready) > 0 {
-		if ready[0] != "true" {
-			return errUnready
-		}
-		return nil
-	}
-	// A proxy may send the check to a frozen node, so a late response counts as ready.
-	if result := probe(ctx, p.connection, probeAfter+2*roundTrip); result.hasResponse && !result.isReady {
+	if len(ready) > 0 && ready[0] == "false" {
 		return errUnready
 	}
 	return nil

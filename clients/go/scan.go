@@ -158,9 +158,6 @@ func (c *Client) runScan(ctx context.Context, s *scan, take pageFunc) error {
 func (c *Client) fetchPage(ctx context.Context, request *norikvpb.ScanRequest) (*norikvpb.ScanResponse, error) {
 	page := new(norikvpb.ScanResponse)
 	err := c.exchange(ctx, kindScan, "", demands{scan: request}, request, page)
-	if err == nil && request.WithExpiry && len(page.Entries) > 0 && page.Entries[0].ExpiresAtMs == nil {
-		err = &Error{Code: ErrUnimplemented, Message: "The node does not return expiries; upgrade all nodes"}
-	}
 	return page, err
 }
 
@@ -197,7 +194,6 @@ func (s *scan) eachEntry(yield func(Entry, error) bool) pageFunc {
 	return func(page *norikvpb.ScanResponse) bool {
 		for _, e := range page.Entries {
 			entry := Entry{Key: string(e.Key), ExpiresAt: expiryOf(e.GetExpiresAtMs())}
-			// An older node sends values even if they were not requested.
 			if !s.request.KeysOnly {
 				entry.Value, entry.Version = orEmpty(e.Value), versionOf(e.Version)
 			}
@@ -214,7 +210,7 @@ func (s *scan) isStale() bool {
 	return s.request.Consistency == norikvpb.Consistency_CONSISTENCY_STALE_OK
 }
 
-// keysIn also counts entries, which an older node sends instead of a count.
+// keysIn counts the keys of a page, which has either entries or a count.
 func keysIn(page *norikvpb.ScanResponse) int { return int(page.Count) + len(page.Entries) }
 
 func newScan(r Range, options []ReadOption) (*scan, error) {

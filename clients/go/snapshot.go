@@ -2,7 +2,6 @@ package norikv
 
 import (
 	"context"
-	"errors"
 	"iter"
 	"runtime"
 	"strings"
@@ -42,7 +41,7 @@ type Snapshot struct {
 // snapshotView is what a core needs to close a snapshot. It does not keep a dropped Client from being collected.
 type snapshotView struct {
 	bytes []byte
-	// An older node ignores the prefix, so the client checks the reads too. It also routes renewals and the close.
+	// The prefix limits the reads, and routes renewals and the close.
 	prefix   string
 	isClosed atomic.Bool
 	closing  sync.Once
@@ -51,7 +50,7 @@ type snapshotView struct {
 // Snapshot opens a snapshot, which has every write acknowledged before this call. Close it soon, because the nodes keep
 // overwritten values for it. ctx applies only to opening it.
 //
-// It fails with [ErrResourceExhausted] if too many are open, and with [ErrUnimplemented] if a node is too old.
+// It fails with [ErrResourceExhausted] if too many are open.
 func (c *Client) Snapshot(ctx context.Context) (*Snapshot, error) { return c.snapshot(ctx, "", false) }
 
 // SnapshotPrefix is like [Client.Snapshot], for the keys with a prefix. Other reads fail with [ErrInvalidArgument].
@@ -199,10 +198,7 @@ func (s *Snapshot) read(ctx context.Context, keys []string) ([]ReadResult, error
 	})
 }
 
-var (
-	errStaleView      = invalid("Reads in a snapshot or a transaction are never stale; remove Stale")
-	errNoSnapshotPage = errors.New("the node has read the page without a snapshot")
-)
+var errStaleView = invalid("Reads in a snapshot or a transaction are never stale; remove Stale")
 
 // scanSnapshot runs a scan in a snapshot of its own.
 func (c *Client) scanSnapshot(ctx context.Context, scan *scan, take pageFunc) error {
@@ -211,9 +207,7 @@ func (c *Client) scanSnapshot(ctx context.Context, scan *scan, take pageFunc) er
 	}
 	prefix := scan.keys.Prefix
 	if hashTagOf(prefix) != prefix {
-		if isDone, err := c.openWithPage(ctx, scan, take); isDone {
-			return err
-		}
+		return c.openWithPage(ctx, scan, take)
 	}
 	s, err := c.snapshot(ctx, prefix, true)
 	if err != nil {
@@ -230,22 +224,19 @@ func (c *Client) scanSnapshot(ctx context.Context, scan *scan, take pageFunc) er
 }
 
 // openWithPage runs a scan within one hash tag, whose first page opens the snapshot. A short scan thus takes a single
-// request. It reports false if the node is too old for that.
-func (c *Client) openWithPage(ctx context.Context, scan *scan, take pageFunc) (bool, error) {
+// request.
+func (c *Client) openWithPage(ctx context.Context, scan *scan, take pageFunc) error {
 	running, stop := context.WithCancel(ctx)
 	defer stop()
 	var s *Snapshot
 	scan.request.Consistency = 0
-	err := scan.run(take, func() (*norikvpb.ScanResponse, error) {
+	return scan.run(take, func() (*norikvpb.ScanResponse, error) {
 		if s != nil {
 			return s.fetchPage(ctx, scan.request)
 		}
 		scan.request.OpenSnapshot = true
 		page, err := c.fetchPage(ctx, scan.request)
 		scan.request.OpenSnapshot = false
-		if err == nil && page.Covered == nil {
-			return nil, errNoSnapshotPage
-		}
 		if len(page.View) > 0 {
 			s = c.newSnapshot(page.View, scan.keys.Prefix)
 			scan.request.View = page.View
@@ -255,7 +246,6 @@ func (c *Client) openWithPage(ctx context.Context, scan *scan, take pageFunc) (b
 		}
 		return page, err
 	})
-	return !errors.Is(err, errNoSnapshotPage), err
 }
 
 func (s *Snapshot) runScan(ctx context.Context, scan *scan, take pageFunc) error {

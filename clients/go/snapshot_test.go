@@ -135,13 +135,5 @@ func TestTheFirstPageOfAHashTagOpensItsSnapshot(t *testing.T) {
 		servePage(false, "v", `count: 1 covered {}`)
 		w.wantSuccess(<-result)
 		w.serveTxn(closeSnapshot+prefix, "")
-
-		// An older node.
-		result = returning(w, 1, count)
-		servePage(true, "", `count: 9`)
-		w.serveTxn(openSnapshot+` implicit: true`+prefix, snapshotV)
-		servePage(false, "v", `count: 1 covered {}`)
-		w.serveTxn(closeSnapshot+prefix, "")
-		w.wantSuccess(<-result)
 	})
 }

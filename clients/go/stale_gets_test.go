@@ -23,7 +23,7 @@ func TestStaleGetsAreSpreadOverCurrentReplicasUnderLoad(t *testing.T) {
 			option ReadOption
 			want   []int
 		}{
-			{"older nodes", nil, 192, Stale(0), []int{192, 0, 0}},
+			{"nodes without a role", nil, 192, Stale(0), []int{192, 0, 0}},
 			{"a heavy caller", roles{leader, follower, follower}, 192, Stale(0), []int{64, 64, 64}},
 			{"a light caller", nil, 64, Stale(0), []int{64, 0, 0}},
 			{"a wide bound", nil, 192, Stale(time.Second), []int{64, 64, 64}},

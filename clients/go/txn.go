@@ -9,14 +9,7 @@ import (
 	"github.com/norikv/norikv/clients/go/norikvpb"
 )
 
-const (
-	// The first protocol revisions with transactions, and with KeepTTL.
-	txnRevision      = 1
-	keepTTLRevision  = 2
-	txnOperationsMax = 1000
-)
-
-var revisionFeatures = [...]string{txnRevision: "transactions", keepTTLRevision: "KeepTTL"}
+const txnOperationsMax = 1000
 
 // Check is a condition of a transaction. Create it with [HasVersion], [Absent], [Present] or [Lock.Check].
 type Check struct {
@@ -230,7 +223,7 @@ func (t *Txn) writtenKeys() []writtenKey {
 
 func (t *Txn) send(kind byte) (TxnResult, error) {
 	response, since := new(norikvpb.TxnResponse), writeClock.Load()
-	if err := t.client.exchange(t.ctx, kind, t.homeKey(), t.demands(), &t.request, response); err != nil {
+	if err := t.client.exchange(t.ctx, kind, t.homeKey(), demands{wait: waitOf(t.request.Lock)}, &t.request, response); err != nil {
 		return TxnResult{}, err
 	}
 	if response.Failure != nil {
@@ -252,16 +245,6 @@ func (t *Txn) send(kind byte) (TxnResult, error) {
 // CounterExpiry returns when the counter expires that has made Commit fail with [ReasonBounds]. It is zero if the
 // counter does not expire, and after any other result.
 func (t *Txn) CounterExpiry() time.Time { return t.counterExpiry }
-
-func (t *Txn) demands() demands {
-	d := demands{revision: txnRevision, wait: waitOf(t.request.Lock)}
-	for _, write := range t.request.Writes {
-		if write.Kind == norikvpb.TxnWrite_KIND_PUT_KEEP_TTL {
-			d.revision = keepTTLRevision
-		}
-	}
-	return d
-}
 
 // homeKey returns the key with the highest shard. Its Raft group is the transaction's home, whose leader coordinates
 // the commit.

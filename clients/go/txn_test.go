@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"google.golang.org/protobuf/encoding/prototext"
@@ -194,32 +193,5 @@ func TestInvalidOrEmptyTxnSendsNothing(t *testing.T) {
 		wantError(w.T, err, ErrInvalidArgument, "use Txn")
 		w.wantSuccess(<-returning(w, TxnResult{Succeeded: true}, txn().Commit))
 		w.wantNoFrames(time.Second)
-	})
-}
-
-func TestOldNodeGetsNoTxnUntilItIsUpgraded(t *testing.T) {
-	simulate(t, oneNode, func(w *network) {
-		n := w.nodes[0]
-		n.isOld.Store(true)
-		db := w.connect()
-		_, err := db.Increment(w.Context(), "key", 1)
-		wantCode(w.T, err, ErrUnimplemented)
-		wantCode(w.T, (<-w.watch(w.Context(), db, anyKey)).err, ErrUnimplemented)
-		result := start(func() (err error) {
-			for _, err = range db.Scan(w.Context(), Range{All: true}, IncludeExpiry()) {
-			}
-			return err
-		})
-		_, frame := w.arrival()
-		n.value(frame, must(proto.Marshal(parsed(new(norikvpb.ScanResponse), `entries {key: "a"}`))))
-		wantCode(w.T, <-result, ErrUnimplemented)
-		w.servePuts(db, 1)
-
-		n.isOld.Store(false)
-		n.cut <- struct{}{}
-		synctest.Wait()
-		result = returning(w, 1, func() (int64, error) { return db.Increment(w.Context(), "key", 1) })
-		w.serveTxn("", "writes {value: 1}")
-		w.wantSuccess(<-result)
 	})
 }

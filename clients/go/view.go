@@ -14,7 +14,7 @@ const noKey = "\x00"
 
 // sendToView opens, reads, renews or closes a view.
 func (c *Client) sendToView(ctx context.Context, request *norikvpb.TxnRequest) (*norikvpb.TxnResponse, error) {
-	key, d, opens := noKey, demands{revision: txnRevision}, request.OpenView != 0
+	key, d, opens := noKey, demands{}, request.OpenView != 0
 	if len(request.Reads) > 0 {
 		key = stringOf(request.Reads[0])
 	} else if len(request.ScanPrefix) > 0 {
@@ -30,9 +30,7 @@ func (c *Client) sendToView(ctx context.Context, request *norikvpb.TxnRequest) (
 	switch err := c.exchange(ctx, kindReadOnlyTxn, key, d, request, response); {
 	case err != nil:
 		return nil, err
-	case opens && len(response.View) == 0:
-		return nil, &Error{Code: ErrUnimplemented, Message: "A node is too old for snapshots and Transact; upgrade it"}
-	case response.Failure != nil || len(response.Reads) != len(request.Reads):
+	case response.Failure != nil || len(response.Reads) != len(request.Reads) || (opens && len(response.View) == 0):
 		return nil, errTxnResponse
 	}
 	return response, nil

@@ -29,8 +29,7 @@ type WatchRequest struct {
 	Cursor string
 	// ProgressInterval is how often an idle stream proves that it is alive: from 200ms to 1 minute. 0 means 5 seconds.
 	ProgressInterval time.Duration
-	// Expiries also delivers a [ChangeExpire] for each key that expires. The watch fails with [ErrUnimplemented] if a
-	// node is too old, or holds the feature level.
+	// Expiries also delivers a [ChangeExpire] for each key that expires.
 	Expiries bool
 	// All selects all keys. It excludes Keys and Prefixes.
 	All bool

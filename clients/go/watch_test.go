@@ -289,7 +289,7 @@ func TestInvalidWatchIsRejected(t *testing.T) {
 	})
 }
 
-func TestWatchWithExpiriesRequiresTheConfirmationOnEveryStream(t *testing.T) {
+func TestWatchWithExpiriesDeliversThem(t *testing.T) {
 	simulate(t, oneNode, func(w *network) {
 		steps := w.watch(w.Context(), w.connect(), WatchRequest{Keys: []string{"l"}, Expiries: true})
 		stream := w.nextWatch()
@@ -297,10 +297,6 @@ func TestWatchWithExpiriesRequiresTheConfirmationOnEveryStream(t *testing.T) {
 		w.wantBatch(steps, WatchBatch{Cursor: "c1", Changes: []Change{
 			{ChangeExpire, Entry{Key: "l", Version: Version{1, 5}, ExpiresAt: time.UnixMilli(9)}},
 		}})
-		stream.end <- nil
-		w.wantBatch(steps, WatchBatch{Cursor: "c1"})
-		w.nextWatch().send(`cursor: "c2"`)
-		wantError(w.T, (<-steps).err, ErrUnimplemented, "expiry events")
 	})
 }
 

@@ -149,10 +149,6 @@ func (w *watcher) stream(ctx context.Context) (failure *Error) {
 		if err = cmp.Or(err, call.ctx.Err(), w.client.lifetime.Err()); err != nil {
 			return w.failureOf(call, err)
 		}
-		if w.request.Expiries && !response.Expiries {
-			message := fmt.Sprintf("The node at %s does not support expiry events; upgrade all nodes", w.node.address)
-			return &Error{Code: ErrUnimplemented, Message: message}
-		}
 		batch, failure := batchOf(response, w.request.Expiries)
 		if batch.Synced && !isRegistered {
 			isRegistered = true
@@ -278,7 +274,7 @@ func (w *watcher) failureOf(call *watchCall, err error) *Error {
 	}
 	switch reported.Code() {
 	case codes.Unimplemented:
-		message := fmt.Sprintf("The node at %s does not support watches; upgrade all nodes", call.node.address)
+		message := fmt.Sprintf("%s does not serve Kv.Watch; let any proxy pass it", call.node.address)
 		return &Error{Code: ErrUnimplemented, Message: message}
 	case codes.PermissionDenied:
 		return &Error{Code: ErrPermissionDenied, Message: reported.Message()}

@@ -33,8 +33,8 @@ export interface TestedClient {
   readonly driver: readonly string[];
   /**
    * What the SDK does not offer: an operation, `tls` options, the `NORIKV_*` `variables`, the `pipeline`,
-   * `load balancing` over healthy nodes, `waiting for room` in a full queue, `connection events` that reveal a
-   * reconnect, a type that can hold `huge TTLs`, `limited counts`, the `cancellation` of a running call,
+   * `load balancing` over healthy nodes, `waiting for room` in a full queue, a type
+   * that can hold `huge TTLs`, `limited counts`, the `cancellation` of a running call,
    * `increment results` that a program could misuse, or a stream of `cluster views`.
    * A `short pipeline` holds 4 MiB; in Node.js, that is the option `inFlightBytesMax`.
    * The package norikv-client has its own tests of `certificate faults`.
@@ -120,7 +120,6 @@ const ALL: readonly TestedClient[] = [
       'variables',
       'pipeline',
       'short pipeline',
-      'connection events',
       'load balancing',
       'cluster views',
       'waiting for room',

@@ -41,32 +41,30 @@ import { UPDATES } from './scenarios/update.js';
 import { UPGRADES } from './scenarios/upgrades.js';
 import { VIEW_FAULTS } from './scenarios/views.js';
 import { WATCH_FAULTS } from './scenarios/watches.js';
-import type { ScriptedNode } from './scripted-cluster.js';
 import { SECURED_TIMEOUT_MS, SecuredCluster } from './secured.js';
-import { Session } from './session.js';
 import { runSplit, SPLIT_TIMEOUT_MS } from './split.js';
 
 const scratch = mkdtempSync(join(tmpdir(), 'nori-clients-'));
 
-// Lets a scripted node behave like the releases that do not know the cluster ID header.
+// Lets a scripted node before 0.7.0 respond without the headers that name its cluster and revision.
 vi.mock(import('../../packages/norikv-server/src/adapters/rpc/cluster-check.js'), async (original) => {
   const { checkCluster } = await original();
-  const ignores = ({ node }: Caller) => (node.cluster() as Partial<ScriptedNode>).ignoresClusterHeader;
+  const ignores = ({ node }: Caller) => node.cluster().nodes[0]!.version === '0.6.0';
   return { checkCluster: (headers, caller) => (ignores(caller) ? undefined : checkCluster(headers, caller)) };
 });
 
-// Lets a scripted node report the protocol revision of the releases without transactions.
+// Lets a scripted node report the protocol revision of 0.7.0 and earlier.
 vi.mock(import('../../packages/norikv-server/src/adapters/rpc/meta-service.js'), async (original) => {
   const { metaService } = await original();
   const olderService: typeof metaService = (node, drainSignal) => ({
     async *watchCluster(request, context) {
       for await (const response of metaService(node, drainSignal).watchCluster(request, context)) {
         const { view } = fromBinary(ViewSchema, toBinary(ViewSchema, create(ViewSchema, response)));
-        yield { view: { ...view!, protocolRevision: 0 } };
+        yield { view: { ...view!, protocolRevision: 3 } };
       }
     },
   });
-  const isOlder = (node) => (node.cluster() as Partial<ScriptedNode>).lacksTxns;
+  const isOlder = (node) => node.cluster().hasRevision3;
   return { metaService: (node, drainSignal) => (isOlder(node) ? olderService : metaService)(node, drainSignal) };
 });
 
@@ -201,29 +199,6 @@ test('no call fails while the default Raft group is split', { timeout: SPLIT_TIM
     await Promise.all([...clients.values()].map((client) => client.close()));
     await node.kill();
   }
-});
-
-describe.concurrent('a node that holds the feature level', () => {
-  let node: NodeProcess;
-  beforeAll(async () => {
-    node = await NodeProcess.start(join(scratch, 'held'), ['--hold-feature-level', '3']);
-  });
-  afterAll(() => node?.stop());
-
-  testEach('reports the hold without a retry', { timeout: SCENARIO_TIMEOUT_MS }, async (_, driver) => {
-    const db = await driver.connect({ endpoints: [node.rpc], timeoutMs: 2 * SCENARIO_TIMEOUT_MS });
-    const held = { code: 'UNIMPLEMENTED', message: expect.stringMatching(/is held at 3 .* hold-feature-level/) };
-    for (const request of [
-      { op: 'txn', reads: ['a'] },
-      { op: 'increment', key: 'a' },
-      { op: 'touch', key: 'a' },
-      { op: 'lock', name: 'refused', key: 'a' },
-    ]) {
-      expect((await db.send(request)).error, request.op).toMatchObject(held);
-    }
-    expect(await (await new Session(db).watch({ keys: ['a'] })).failure()).toMatchObject(held);
-    await db.close();
-  });
 });
 
 describe.concurrent('scripted clusters', () => {

@@ -1,12 +1,9 @@
 // Starts the nodes for the Java SDK's tests of expiry events, keepTtl, locks and views.
 import { execFile } from 'node:child_process';
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { expect, onTestFinished, test } from 'vitest';
 import { startTestCluster } from '../../packages/norikv-server/dist/testing.js';
-import { NodeProcess } from '../../packages/norikv-server/test/node-process.js';
 import { lacking } from '../support/prerequisites.js';
 import { root } from '../support/workspace.js';
 import { CLIENTS, TASK_TIMEOUT_MS } from './clients.js';
@@ -18,13 +15,9 @@ test.skipIf(java === undefined || lacking(java.isUsable(), java.remedy))(
   { timeout: TASK_TIMEOUT_MS },
   async () => {
     await java!.build();
-    const dir = mkdtempSync(join(tmpdir(), 'nori-java-'));
-    onTestFinished(() => rmSync(dir, { recursive: true, force: true }));
-    const held = await NodeProcess.start(dir, ['--hold-feature-level', '7']);
-    onTestFinished(async () => void (await held.stop()));
     const cluster = await startTestCluster({ nodes: 3, replicationGroups: 1 });
     onTestFinished(() => cluster.close());
-    const args = ['tasks.sh', 'nodes', cluster.endpoints.join(), cluster.httpEndpoints.join(), held.rpc];
+    const args = ['tasks.sh', 'nodes', cluster.endpoints.join(), cluster.httpEndpoints.join()];
     const { stdout } = await promisify(execFile)('sh', args, { cwd: join(root, java!.folder) });
     expect(stdout).toMatch(/OK$/m);
   },

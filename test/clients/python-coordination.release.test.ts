@@ -20,12 +20,16 @@ test.skipIf(python === undefined || lacking(python.isUsable(), python.remedy))(
     await python!.build();
     const dir = mkdtempSync(join(tmpdir(), 'nori-python-'));
     onTestFinished(() => rmSync(dir, { recursive: true, force: true }));
-    const held = await NodeProcess.start(dir, ['--hold-feature-level', '7']);
-    onTestFinished(async () => void (await held.stop()));
+    const foreign = await NodeProcess.start(dir);
+    onTestFinished(async () => void (await foreign.stop()));
     const cluster = await startTestCluster({ nodes: 3, replicationGroups: 1 });
     onTestFinished(() => cluster.close());
     const cwd = join(root, python!.folder);
-    const env = environment({ PYTHONPATH: 'src', NORIKV_ENDPOINTS: cluster.endpoints.join(), HELD_ENDPOINT: held.rpc });
+    const env = environment({
+      PYTHONPATH: 'src',
+      NORIKV_ENDPOINTS: cluster.endpoints.join(),
+      FOREIGN_ENDPOINT: foreign.rpc,
+    });
     const options = { cwd, env, timeout: TASK_TIMEOUT_MS / 2 };
     for (const file of ['tests/real_nodes.py', 'tests/real_views.py']) {
       const { stderr } = await promisify(execFile)('.venv/bin/python', [file, '-v'], options);

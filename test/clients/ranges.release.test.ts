@@ -1,24 +1,17 @@
-// Keys-only scans, counts and prefix deletes of every SDK over many pages of a real node: one of this build, and one of
-// the last release without them.
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
-import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest';
+// Keys-only scans, counts and prefix deletes of every SDK over many pages of a real node.
+import { beforeAll, expect, onTestFinished, test, vi } from 'vitest';
 import { systemClock as clock } from '../../packages/nori-io/src/index.js';
 import { MemoryFileSystem } from '../../packages/nori-io/src/memory.js';
 import { inlineExecutor } from '../../packages/nori-lsm/src/index.js';
 import { NoriClient } from '../../packages/norikv-client/src/index.js';
 import { ScanSlicer } from '../../packages/norikv-server/src/core/scan/scan-slicer.js';
 import { loadConfig, silentLogger as logger, startNode } from '../../packages/norikv-server/src/index.js';
-import { buildReleased, hasReleased } from '../../packages/norikv-server/test/cluster/released-build.js';
-import { NodeProcess } from '../../packages/norikv-server/test/node-process.js';
 import { lacking } from '../support/prerequisites.js';
 import { root } from '../support/workspace.js';
 import { CLIENTS, TASK_TIMEOUT_MS } from './clients.js';
 import { Driver } from './driver.js';
 import { Session } from './session.js';
 
-const RELEASE = 'b23aef0';
 const timeoutMs = 120_000;
 const keysOf = (prefix: string, length: number): string[] => Array.from({ length }, (_, i) => prefix + (10_000 + i));
 /** More than the largest page. */
@@ -27,11 +20,9 @@ const MANY = keysOf('many:', 10_100);
 const [GAP, AFTER_GAP] = [keysOf('{sparse}a', 5_000), keysOf('{sparse}b', 1_100)];
 
 const tested = CLIENTS.filter(({ toolchain }) => !(toolchain && lacking(toolchain.isUsable(), toolchain.remedy)));
-const scratch = mkdtempSync(join(tmpdir(), 'nori-ranges-'));
 beforeAll(() => Promise.all(tested.map(({ toolchain }) => toolchain?.build())), TASK_TIMEOUT_MS);
-afterAll(() => rmSync(scratch, { recursive: true, force: true }));
 
-const checkEverySdk = async (address: string, checkGap?: () => Promise<void>): Promise<void> => {
+const checkEverySdk = async (address: string, checkGap: () => Promise<void>): Promise<void> => {
   const own = await NoriClient.connect({ endpoints: [address], timeoutMs });
   onTestFinished(() => own.close());
   const store = (keys: readonly string[]) => Promise.all(keys.map((key) => own.put(key, 'value')));
@@ -45,7 +36,7 @@ const checkEverySdk = async (address: string, checkGap?: () => Promise<void>): P
     const db = new Session(await driver.connect({ endpoints: [address], consistency: 'stale', timeoutMs }));
     sessions.set(name, db);
     await store(AFTER_GAP);
-    await checkGap?.();
+    await checkGap();
     for (const [prefix, keys] of Object.entries({ 'many:': MANY, '{sparse}': AFTER_GAP })) {
       const range = { prefix, consistency: 'lease' };
       const { entries } = await db.call({ op: 'scan', keysOnly: true, ...range });
@@ -85,14 +76,3 @@ test('every SDK follows the full, short and empty pages of a node', { timeout: T
     expect(await response.json(), 'the first page is empty').toEqual({ nextToken: expect.any(String) });
   });
 });
-
-test.skipIf(lacking(hasReleased(RELEASE), 'fetch the full git history'))(
-  `every SDK gets the same results from a node of ${RELEASE}`,
-  { timeout: TASK_TIMEOUT_MS },
-  async () => {
-    const binary = await buildReleased(RELEASE);
-    const node = await NodeProcess.start(join(scratch, 'data'), [], { binary });
-    onTestFinished(async () => void (await node.stop()));
-    await checkEverySdk(node.rpc);
-  },
-);

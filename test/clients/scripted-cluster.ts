@@ -62,6 +62,10 @@ const text = (bytes: Uint8Array | undefined): string => Buffer.from(bytes ?? [])
  * retries get its first outcome.
  */
 export class ScriptedCluster {
+  /** Replaces fields of the nodes in the views. */
+  members: readonly object[] = [];
+  /** Like 0.7.0 and earlier. Takes effect through a mock in conformance.sdks.test.ts. */
+  hasRevision3 = false;
   readonly nodes: ScriptedNode[] = [];
   readonly attempts: Attempt[] = [];
   readonly store = new MemoryNode(clock);
@@ -115,7 +119,7 @@ export class ScriptedCluster {
     return {
       ...{ clusterId: Buffer.from(this.id, 'hex'), epoch: 1, revision: this.#term },
       ...{ shardCount, replicationFactor: this.nodes.length },
-      nodes: this.nodes.map(({ nodeId }) => ({ ...nodes[0]!, nodeId })),
+      nodes: this.nodes.map(({ nodeId }, at) => ({ ...nodes[0]!, version: '0.7.0', nodeId, ...this.members[at] })),
       stores: this.nodes.map(({ nodeId, address }, at) => ({
         nodeId,
         store: 0,
@@ -167,10 +171,6 @@ export class ScriptedNode extends MemoryNode {
   readonly link: FaultLink;
   readonly quorum = new QuorumSignal();
   role: NodeRole = NodeRole.UNSPECIFIED;
-  /** Like older releases. Takes effect through a mock in conformance.sdks.test.ts. */
-  ignoresClusterHeader = false;
-  /** Reports protocol revision 0, also through a mock. */
-  lacksTxns = false;
   readonly #cluster: ScriptedCluster;
   readonly #proxy: FaultProxy;
   readonly #meter = new RecordingMeter();
@@ -271,7 +271,7 @@ export class ScriptedNode extends MemoryNode {
 
   override cluster(): ClusterSnapshot {
     // The mocks see this node only through its guard.
-    return { ...this.#cluster.view(), ignoresClusterHeader: this.ignoresClusterHeader, lacksTxns: this.lacksTxns };
+    return { ...this.#cluster.view(), hasRevision3: this.#cluster.hasRevision3 };
   }
 
   #tracing(origin?: CallOrigin): Tracing {

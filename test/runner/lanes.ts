@@ -55,7 +55,6 @@ const ALONE: readonly string[] = [
   'test/clients/regions.',
   '-coordination.release.',
   '/lock-order.',
-  'test/clients/split.',
   'test/clients/frozen-behind-proxy.',
 ];
 

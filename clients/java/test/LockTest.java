@@ -11,7 +11,6 @@ import static java.time.Duration.ofMinutes;
 import io.github.norikv.NoriException.Code;
 import io.github.norikv.ScriptedNode.Feed;
 import io.github.norikv.ScriptedNode.Row;
-import io.github.norikv.v1.ResultFrame;
 import io.github.norikv.v1.TxnFailure.Reason;
 import io.github.norikv.v1.TxnWrite.Kind;
 import java.time.Duration;
@@ -43,11 +42,6 @@ final class LockTest {
     Row row = node.next();
     check(row.frame().getKinds().byteAt(0) == 3 && row.frame().getIfVersionIndexes(0) == 14, "a conditional delete");
     return row;
-  }
-
-  private static void respondHeld(Row get, long expiresAtMs) {
-    check(get.isGet(), "the waiter gets the key");
-    get.send(0, ResultFrame.newBuilder().addValues(Bytes.of("")).addExpiryRows(0).addExpiriesMs(expiresAtMs));
   }
 
   static void aLockIsLostOnTimeWhileARenewalHangs(ScriptedNode node) {
@@ -113,37 +107,28 @@ final class LockTest {
     }
   }
 
-  static void aHolderWatchesItsKeyWithExpiriesWhereItCan(ScriptedNode node) {
+  static void aHolderLearnsOfItsExpiryFromAWatch(ScriptedNode node) {
     try (NoriClient db = builder(node).connect()) {
       var timer = new VirtualTimer(db);
       NoriLock lock = hold(db, timer, node);
       timer.advance(ofMillis(250));
-      node.nextFeed().send("a");
       Feed feed = node.nextFeed();
-      check(!feed.request().getExpiries() && feed.request().getInitial(), "it falls back on an older node");
-      feed.send("a", 1, 3);
-      timer.pause(ofMinutes(10));
-      timer.advance(Duration.ZERO);
-      next(node, Kind.KIND_TOUCH).commit(0);
-      feed = node.nextFeed();
-      check(feed.request().getExpiries() && lock.isHeld(), "it asks again after a renewal");
+      check(feed.request().getExpiries() && feed.request().getInitial() && lock.isHeld(), "it asks for expiries");
       feed.stream().onNext(Feed.response("b", 1, 4).setExpiries(true).build());
       lock.lost().join();
       eventually("the watch is closed", feed.stream()::isCancelled);
     }
   }
 
-  static void aWaiterAdoptsTheQueueKeepsItsTicketAndLeaves(ScriptedNode node) {
+  static void aWaiterPausesWithoutATicketThenKeepsOneAndLeaves(ScriptedNode node) {
     try (NoriClient db = builder(node).connect()) {
       var timer = new VirtualTimer(db);
       var lock = lock(db, timer, REQUEST);
       Row first = node.next();
       first.reject(Reason.REASON_CHECK, 0);
-      Feed feed = node.nextFeed();
-      feed.send("a", 2);
+      timer.runTask(ofMillis(250));
       node.next().enqueue(7);
       node.next().refuse(Code.OUTCOME_UNKNOWN);
-      eventually("the watch is closed", feed.stream()::isCancelled);
       timer.runTask(ofMillis(100));
       Row poll = node.next();
       var waiter = first.txn().getLock().toBuilder().setTicket(7);
@@ -219,43 +204,14 @@ final class LockTest {
     }
   }
 
-  static void aWaiterFollowsExpiryAndDeletionThroughErrors(ScriptedNode node) {
+  static void aWaiterWithoutATicketEndsAtItsTimeout(ScriptedNode node) {
     try (NoriClient db = builder(node).connect()) {
       var timer = new VirtualTimer(db);
-      var lock = lock(db, timer, REQUEST);
-      node.next().refuse(Code.OUTCOME_UNKNOWN);
-      timer.runTask(ofMillis(100));
-      next(node, Kind.KIND_PUT).reject(Reason.REASON_CHECK, 0);
-      timer.runTask(Duration.ZERO);
-      // By the local clock, the key has long expired.
-      respondHeld(node.next(), 1);
-      Feed feed = node.nextFeed();
-      timer.runTask(ofMillis(100));
-      node.next().succeed();
-      next(node, Kind.KIND_PUT).reject(Reason.REASON_CHECK, 0);
-      timer.runTask(ofMillis(100));
-      Row get = node.next();
-      feed.fail(Code.COMPACTED);
-      timer.awaitTask(ofMillis(100));
-      respondHeld(get, 1L << 52);
-      feed = node.nextFeed();
-      feed.send("a", 2, 1);
-      next(node, Kind.KIND_PUT).commit(0);
-      check(lock.join().isHeld(), "the deletion ends the wait");
-      eventually("the watch is closed", feed.stream()::isCancelled);
-    }
-  }
-
-  static void aWaiterGetsTheKeyOncePerTtlUntilItsTimeout(ScriptedNode node) {
-    try (NoriClient db = builder(node).connect()) {
-      var timer = new VirtualTimer(db);
-      var lock = lock(db, timer, REQUEST.ttl(Duration.ofSeconds(1)).timeout(ofMillis(1_500)));
+      var lock = lock(db, timer, REQUEST.ttl(Duration.ofSeconds(1)).timeout(ofMillis(400)));
       node.next().reject(Reason.REASON_CHECK, 0);
-      timer.runTask(Duration.ZERO);
-      respondHeld(node.next(), 1L << 52);
-      timer.runTask(Duration.ofSeconds(1));
-      check(node.next().isGet(), "a distant expiry is only a hint");
-      timer.runTask(ofMillis(500));
+      timer.runTask(ofMillis(250));
+      next(node, Kind.KIND_PUT);
+      timer.runTask(ofMillis(150));
       fails(Code.DEADLINE_EXCEEDED, lock);
       eventually("nothing is left running", timer::isIdle);
       fails(Code.INVALID_ARGUMENT, () -> REQUEST.ttl(ofMillis(999)));

@@ -18,7 +18,7 @@ import java.util.concurrent.TimeUnit;
 import java.util.stream.IntStream;
 import java.util.stream.Stream;
 
-/** Arguments: the client and HTTP addresses of a cluster, and a node that is below feature level 8. */
+/** Arguments: the client and HTTP addresses of a cluster. */
 final class RealNodeTests {
   /** No renewal or expiry helps a test along. */
   private static final Duration HOUR = Duration.ofHours(1);
@@ -26,21 +26,15 @@ final class RealNodeTests {
   private RealNodeTests() {}
 
   public static void main(String[] args) {
-    try (NoriClient db = connect(args[0]); NoriClient older = connect(args[2])) {
+    try (NoriClient db = connect(args[0])) {
       onlyAWatchThatAsksSeesAnExpiry(db);
       writesKeepTheExpiry(db);
       auditsBesideTransfersAreExact(db);
       viewsReadMoreThanOneResponse(db);
       aLongQuotaReportsItsRetryDelay(db);
-      fails(Code.UNIMPLEMENTED, older.snapshotAsync());
-      fails(Code.UNIMPLEMENTED, older.transactAsync(tx -> tx.get("key")));
       waitersAreServedInOrder(db, args[0], args[1]);
-      fails(Code.UNIMPLEMENTED, () -> older.put(Put.of("key", "").keepTtl()));
-      fails(Code.UNIMPLEMENTED, older.watch().key("key").withExpiries().open().nextAsync());
-      for (NoriClient each : List.of(db, older)) {
-        aHolderLearnsThatItsKeyIsGone(each);
-        manyWaitersOfOneClientExcludeEachOther(each);
-      }
+      aHolderLearnsThatItsKeyIsGone(db);
+      manyWaitersOfOneClientExcludeEachOther(db);
     }
     System.out.println("OK");
   }

@@ -184,7 +184,6 @@ final class ScriptedNode implements AutoCloseable {
   volatile String token;
   volatile boolean answersProbes = true;
   volatile boolean isReady = true;
-  volatile int protocolRevision = 1;
   volatile Consumer<Feed> onFeed = feeds::add;
   volatile StringValue status = StringValue.of("n1");
   private final Server server;
@@ -220,8 +219,7 @@ final class ScriptedNode implements AutoCloseable {
   }
 
   ClusterView.Builder view() {
-    return ClusterView.newBuilder().setClusterId(ByteString.copyFrom(HexFormat.of().parseHex(clusterId)))
-        .setProtocolRevision(protocolRevision);
+    return ClusterView.newBuilder().setClusterId(ByteString.copyFrom(HexFormat.of().parseHex(clusterId)));
   }
 
   /** Sends a view to the latest watcher, once there is one. */

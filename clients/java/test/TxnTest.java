@@ -96,20 +96,6 @@ final class TxnTest {
     }
   }
 
-  static void anOldNodeGetsNoTransactionOrWatch(ScriptedNode node) {
-    node.protocolRevision = 0;
-    try (NoriClient db = builder(node).connect()) {
-      var before = db.putAsync("before", "value");
-      fails(Code.UNIMPLEMENTED, db.incrementAsync("key"));
-      fails(Code.UNIMPLEMENTED, () -> db.lock("key"));
-      fails(Code.UNIMPLEMENTED, db.watch().key("key").open().nextAsync());
-      var after = db.putAsync("after", "value");
-      node.next().succeed();
-      node.next().succeed();
-      check(before.join().equals(after.join()) && node.feeds.isEmpty(), "only the puts are sent");
-    }
-  }
-
   static void getsAndScansReturnTheExpiry(ScriptedNode node) {
     try (NoriClient db = builder(node).connect()) {
       node.onRow = row -> row.send(0, ResultFrame.newBuilder().addValues(Bytes.of("")).addExpiryRows(0)
@@ -125,7 +111,7 @@ final class TxnTest {
       node.onRow = row -> row.send(0, ResultFrame.newBuilder().addValues(page.toByteString()));
       var entries = db.scan().withExpiry().iterator();
       check(entries.next().expiresAt().equals(EXPIRY), "a scan has the expiry");
-      fails(Code.UNIMPLEMENTED, entries::next);
+      check(entries.next().expiresAt().isEmpty(), "a key without one has none");
     }
   }
 }

@@ -154,9 +154,8 @@ final class WatchTest {
     }
   }
 
-  static void anOlderNodeRefusesExpiriesAlsoAfterAReconnect(ScriptedNode node) {
+  static void anExpiryIsADelete(ScriptedNode node) {
     try (NoriClient db = builder(node).connect()) {
-      fails(Code.UNIMPLEMENTED, db.putAsync(Put.of("key", "").keepTtl()));
       Watcher watcher = db.watch().key("key").withExpiries().open(new VirtualTimer(db));
       Feed feed = node.nextFeed();
       feed.stream().onNext(Feed.response("a", 4).setExpiries(true).build());
@@ -166,10 +165,6 @@ final class WatchTest {
         case PUT, TOUCH -> false;
         case DELETE -> change.isExpiry();
       }, "an expiry");
-      feed.fail(Code.UNAVAILABLE);
-      expect(watcher, "a", false);
-      node.nextFeed().send("b", 1);
-      fails(Code.UNIMPLEMENTED, watcher::next);
     }
   }
 

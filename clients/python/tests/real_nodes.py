@@ -17,8 +17,8 @@ from relay import Relay
 import norikv
 
 CLUSTER = os.environ["NORIKV_ENDPOINTS"].split(",")
-HELD = os.environ["HELD_ENDPOINT"]
-"""A node of another cluster, which holds feature level 7."""
+FOREIGN = os.environ["FOREIGN_ENDPOINT"]
+"""A node of another cluster."""
 EXAMPLE = Path(__file__).resolve().parents[3] / "examples/service-discovery"
 HOUR = 3600
 TIMEOUT = 60
@@ -83,11 +83,6 @@ class KeepTtlTest(NodesTest):
         self.assertRaisesRegex(TypeError, "Did you mean .keep_ttl", db.put, "a", "", keepttl=True)
         self.assertRaisesRegex(TypeError, "Did you mean .expiries", db.watch, "a", expires=True)
 
-    def test_a_held_level_refuses_the_new_options(self) -> None:
-        db = self.connect(HELD)
-        self.assertRaises(norikv.UnimplementedError, db.put, self.key, "", keep_ttl=True)
-        self.assertRaises(norikv.UnimplementedError, next, db.watch(self.key, expiries=True))
-
 
 class WatchTest(NodesTest):
     def test_only_a_watch_that_asks_gets_the_expiry(self) -> None:
@@ -119,7 +114,7 @@ class WatchTest(NodesTest):
     def test_a_watch_ends_when_another_cluster_has_its_endpoint(self) -> None:
         relay = Relay(self, CLUSTER[0])
         with mock.patch("norikv._feed.MISMATCH_TIME", 0.3), self.connect(relay.address).watch(self.key) as watch:
-            relay.switch_to(HELD)
+            relay.switch_to(FOREIGN)
             self.assertRaises(norikv.ClusterMismatchError, list, watch)
 
     def test_the_service_discovery_example_prints_what_its_readme_shows(self) -> None:
@@ -173,12 +168,10 @@ class LockTest(NodesTest):
         self.db.lock(self.key, timeout=TIMEOUT).release()
 
     def test_a_holder_learns_that_its_key_is_gone_long_before_a_renewal(self) -> None:
-        held = self.connect(HELD)
         removals = [
             (self.db, self.db.delete),
             (self.db, lambda key: self.db.put(key, "")),
             (self.db, lambda key: self.db.touch(key, ttl=0.01)),
-            (held, held.delete),
         ]
         # Before the holder's watch has started, and after.
         for delay in (0, 0.6):
@@ -206,16 +199,8 @@ class LockTest(NodesTest):
     def test_the_lock_session_stays_in_the_cluster_of_its_client(self) -> None:
         relay = Relay(self, CLUSTER[0])
         db = self.connect(relay.address)
-        relay.switch_to(HELD)
+        relay.switch_to(FOREIGN)
         self.assertRaises(norikv.ClusterMismatchError, db.lock, self.key)
-
-    def test_without_queues_a_waiter_gets_the_lock_at_its_expiry_and_at_its_release(self) -> None:
-        db = self.connect(HELD)
-        db.put(self.key, "", ttl=0.3)
-        with db.lock(self.key, ttl=HOUR, timeout=TIMEOUT) as first:
-            second = self.threads.submit(db.lock, self.key, ttl=HOUR)
-            self.assertRaises(norikv.DeadlineExceededError, db.lock, self.key, ttl=HOUR, timeout=0.2)
-        self.assertGreater(second.result(TIMEOUT).token, first.token)
 
 
 if __name__ == "__main__":

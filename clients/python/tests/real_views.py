@@ -16,7 +16,7 @@ from typing import Any
 from unittest import mock
 
 from fake_node import eventually
-from real_nodes import CLUSTER, HELD, HOUR, TIMEOUT, NodesTest
+from real_nodes import CLUSTER, HOUR, TIMEOUT, NodesTest
 
 import norikv
 from norikv import InvalidArgumentError
@@ -142,7 +142,6 @@ class SnapshotTest(ViewsTest):
         self.assertEqual([request.implicit for request in self.requests() if request.open_view], [False, True])
 
     def test_the_option_is_never_ignored(self) -> None:
-        self.assertRaises(norikv.UnimplementedError, self.connect(HELD).count, snapshot=True)
         self.assertRaises(InvalidArgumentError, self.db.scan, snapshot=True, consistency="stale")
         self.assertRaisesRegex(TypeError, "keyword argument .snapshot", self.db.get_many, self.keys, snapshot=True)
 

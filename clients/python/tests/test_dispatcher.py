@@ -213,13 +213,6 @@ class DispatcherTest(unittest.TestCase):
         self.run_for(TICK, streams)
         self.assertEqual((len(copies.keys), len(self.take(second).keys)), (2, 1))
 
-    def test_keep_ttl_is_not_sent_to_a_node_of_revision_1(self) -> None:
-        (stream,) = self.start(1)
-        stream.revision = 1
-        refused = self.submit([Txn(writes=[Put("a", "", keep_ttl=True)])])
-        self.submit([Txn(writes=[Put("b", "")])])
-        self.assertEqual((list(self.take(stream).keys), self.codes(refused)), ([b"b"], ["UNIMPLEMENTED"]))
-
     def test_a_held_poll_neither_counts_as_stalled_nor_hides_a_stalled_operation(self) -> None:
         streams = first, second = self.start(2)
         self.submit([Put("poll", "")]).operations[0].hold = 2
@@ -399,14 +392,6 @@ class DispatcherTest(unittest.TestCase):
         self.take(stream)
         self.run_for(2)
         self.assertIsNone(self.take(other))
-
-    def test_a_node_of_revision_0_gets_no_transaction(self) -> None:
-        (stream,) = self.start(1)
-        alone = self.submit([Txn(reads=["a"])])
-        self.assertIsNone(self.take(stream))
-        txn, put = self.submit([Txn(writes=[Put("a", "1")])]), self.submit()
-        self.assertEqual(self.take(stream).kinds, b"\2")
-        self.assertEqual((self.codes(alone), self.codes(txn), put.missing), (["UNIMPLEMENTED"], ["UNIMPLEMENTED"], 1))
 
     def test_only_a_transaction_with_writes_has_a_sequence_and_an_unknown_outcome(self) -> None:
         (stream,) = self.start(1)

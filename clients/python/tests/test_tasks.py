@@ -16,7 +16,7 @@ from norikv._messages import TxnRequest, WatchRequest, WatchResponse
 from norikv._operations import Call, Scope
 from norikv._polls import Polls
 from norikv._process import this_process
-from norikv._rows import Delete, Get
+from norikv._rows import Delete
 from norikv._scheduler import Scheduler
 from norikv._transactions import Claimed
 
@@ -178,15 +178,6 @@ class FeedTest(TaskTest):
             self.run_for(1)
         self.assertRaises(norikv.UnauthenticatedError, self.feed.take)
 
-    def test_every_stream_must_confirm_expiries(self) -> None:
-        self.start(expiries=True).send(cursor="c", expiries=True, **changes(4, 1))
-        self.opened[0].fail("UNAVAILABLE")
-        self.run_for(1)
-        self.assertEqual([batch[0] for batch in self.batches()], [["expire", "put"], []])
-        self.opened[1].send(cursor="d", **changes(1))
-        self.run_for()
-        self.assertRaises(norikv.UnimplementedError, self.feed.take)
-
     def test_a_batch_is_not_synced_behind_an_older_backlog_or_before_an_interruption(self) -> None:
         stream = self.start()
         for pause, expected in ((0.1, [True, True]), (1, [False, True])):
@@ -225,7 +216,7 @@ class FeedTest(TaskTest):
 
 TOKEN = Version(1, 7)
 COMMITTED = norikv.TxnResult([], [norikv.WriteResult(TOKEN, None, None, None)])
-GRANTED, QUEUED, NOT_QUEUED = Claimed(TOKEN), Claimed(None, 5, TOKEN), Claimed(None, 0, TOKEN)
+GRANTED, QUEUED, NOT_QUEUED = Claimed(TOKEN), Claimed(None, 5), Claimed(None)
 REJECTED = norikv.TxnResult([], [], norikv.Rejection("check", 0, b"a", TOKEN))
 
 
@@ -254,7 +245,7 @@ class LeaseTest(TaskTest):
         call = self.calls.pop()
         row: Any = call.operations[0].rows[0]
         request = TxnRequest.FromString(getattr(row, "_request", b""))
-        kind = {Get: "get", Delete: "delete"}.get(type(row), "renew")
+        kind = "delete" if isinstance(row, Delete) else "renew"
         if request.HasField("lock"):
             kind = "leave" if request.lock.leave else "poll" if request.lock.ticket else "acquire"
         self.assertEqual((kind, len(self.calls)), (expected, others))
@@ -262,11 +253,6 @@ class LeaseTest(TaskTest):
         call.notify([call])
         self.run_for()
         return request.lock
-
-    def held(self, seconds: float) -> norikv.Entry:
-        entry = norikv.Entry(b"a", b"", TOKEN)
-        entry.expires_at = self.scheduler.wall_clock() + seconds
-        return entry
 
     def test_a_lock_is_lost_on_time_while_a_renewal_hangs(self) -> None:
         self.respond("acquire", GRANTED)
@@ -310,30 +296,6 @@ class LeaseTest(TaskTest):
         self.respond("delete", None)
         self.assertEqual(self.scheduler.tasks, {})
 
-    def test_a_waiter_survives_errors_and_wakes_for_a_deletion(self) -> None:
-        self.respond("acquire", error("OUTCOME_UNKNOWN", "as planned"))
-        self.run_for(0.2)
-        self.respond("acquire", NOT_QUEUED)
-        self.opened[-1].fail("COMPACTED")
-        for _ in range(2):
-            self.respond("get", self.held(1e6))
-            self.opened[-1].send(cursor="c", synced=True)
-            self.run_for(0.15)
-        self.respond("get", self.held(1e6))
-        self.opened[-1].send(cursor="d", synced=True, **changes(2))
-        self.respond("acquire", GRANTED)
-        self.assertTrue(self.lease.outcome() and all(stream.is_closed for stream in self.opened))
-
-    def test_a_wrong_local_clock_neither_stalls_nor_rushes_a_waiter(self) -> None:
-        self.respond("acquire", NOT_QUEUED)
-        for offset, seconds in ((1e6, 9), (-1e6, 0.1)):
-            self.respond("get", self.held(offset))
-            self.run_for(seconds - 0.03)
-            self.assertEqual(self.calls, [])
-            self.run_for(0.06)
-        self.respond("get", None)
-        self.respond("acquire", GRANTED)
-
     def test_a_waiter_keeps_its_place_through_an_error(self) -> None:
         first = self.respond("acquire", QUEUED)
         self.respond("poll", error("OUTCOME_UNKNOWN", "as planned"))
@@ -349,11 +311,11 @@ class LeaseTest(TaskTest):
             self.run_for(8)
         self.assertRaises(norikv.ClusterMismatchError, self.lease.outcome)
 
-    def test_a_watching_waiter_joins_the_queue_once_there_is_one(self) -> None:
+    def test_a_waiter_pauses_without_a_ticket(self) -> None:
         self.respond("acquire", NOT_QUEUED)
-        self.respond("get", norikv.Entry(b"a", b"", Version(1, 9)))
+        self.assertEqual(self.calls, [])
+        self.run_for(0.25)
         self.respond("acquire", QUEUED)
-        self.assertTrue(self.opened[0].is_closed)
         self.respond("poll", GRANTED)
 
     def test_a_waiter_that_gives_up_leaves_and_releases_what_its_poll_got(self) -> None:
@@ -406,10 +368,10 @@ class LeaseTest(TaskTest):
     def test_a_holder_outlives_its_watches_until_one_lacks_the_key(self) -> None:
         self.respond("acquire", GRANTED)
         self.run_for(0.3)
-        for code, seconds in (("UNIMPLEMENTED", 0), ("COMPACTED", 3.1)):
+        for code in ("UNIMPLEMENTED", "COMPACTED"):
             self.opened[-1].fail(code)
-            self.run_for(seconds)
-        self.assertEqual([stream.request.expiries for stream in self.opened], [True, False, True])
+            self.run_for(3.1)
+        self.assertEqual([stream.request.expiries for stream in self.opened], [True] * 3)
         # The expiry of an earlier holder's key.
         self.opened[-1].send(expiries=True, reset=True, **changes(4))
         self.run_for()

@@ -36,11 +36,6 @@ class WatchesTest(unittest.TestCase):
         served.fail("COMPACTED")
         self.assertRaisesRegex(norikv.CompactedError, "as planned", next, watch)
 
-    def test_a_watch_on_an_old_cluster_names_the_remedy(self) -> None:
-        watch, served = self.open()
-        served.fail("UNIMPLEMENTED")
-        self.assertRaisesRegex(norikv.UnimplementedError, "as planned. Upgrade all nodes", next, watch)
-
     def test_a_watch_needs_no_thread_of_its_own(self) -> None:
         with mock.patch("threading.Thread", wraps=threading.Thread) as thread:
             self.open()

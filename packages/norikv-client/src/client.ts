@@ -95,7 +95,7 @@ export class NoriClient extends BaseClient implements AsyncDisposable {
    * With `lazy: true` it only checks the options, and the first operation connects.
    *
    * @throws NoriError `UNAVAILABLE` if no endpoint is reachable with a valid certificate, `UNAUTHENTICATED` if the
-   *   token is refused, `CLUSTER_MISMATCH` if a node belongs to another cluster or uses an unsupported key hash,
+   *   token is refused, `CLUSTER_MISMATCH` if a node belongs to another cluster or is older than 0.7.0,
    *   `INVALID_ARGUMENT` for invalid options
    */
   static async connect(options: NoriClientOptions): Promise<NoriClient> {

@@ -236,12 +236,6 @@ describe('scans', () => {
     expect(await collect(client.scan({ limit: 0 }))).toEqual([]);
   });
 
-  test('with expiry fail against a node that does not report it', async () => {
-    const client = await connect(await startNode());
-    await fill(client, 3);
-    expect(await failure(collect(client.scan({ withExpiry: true })))).toMatchObject({ code: 'UNIMPLEMENTED' });
-  });
-
   test('prefetch one page, and stop when the caller stops', async () => {
     const node = await startNode();
     const client = await connect(node);

@@ -1,4 +1,4 @@
-// Keys-only scans, counts and prefix deletes. The scripted node ignores their request fields, as an older node does.
+// Keys-only scans, counts and prefix deletes. The scripted node ignores their request fields.
 import { fromBinary } from '@bufbuild/protobuf';
 import { OPERATION_KIND, ScanRequestSchema } from 'norikv-protocol';
 import { expect, test } from 'vitest';
@@ -19,7 +19,7 @@ const filled = async (keys: number, options: Partial<NoriClientOptions> = {}) =>
 const scansOf = ({ rows }: FakeNode) =>
   rows.filter(({ kind }) => kind === OPERATION_KIND.scan).map(({ scan }) => fromBinary(ScanRequestSchema, scan));
 
-test('a keys-only scan asks for large pages, and drops the values of an older node', async () => {
+test('a keys-only scan asks for large pages, and returns only keys', async () => {
   const { node, db } = await filled(2);
   const found: ScanKey[] = [];
   for await (const entry of db.scan({ keysOnly: true })) found.push(entry);
@@ -40,7 +40,7 @@ test('concurrent calls of next get the entries in order, and none after return',
   expect(await Promise.all([scan.return(), scan.next()])).toMatchObject([{ done: true }, { done: true }]);
 });
 
-test('count adds up the entries of an older node, and can be cancelled', async () => {
+test('count adds up its pages, and can be cancelled', async () => {
   const { node, db } = await filled(1100);
   expect(await db.count({ prefix: 'k', consistency: 'stale' })).toBe(1100);
   expect(scansOf(node)[0]).toMatchObject({ countOnly: true, limit: 0, consistency: 3 });

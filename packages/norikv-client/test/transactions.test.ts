@@ -1,7 +1,7 @@
 // What the client checks before it sends a transaction. norikv-server's sdk-coordination test runs them on real nodes.
 import { expect, test } from 'vitest';
 import type { NoriClient } from '../src/index.js';
-import { connect, failure, startNode, until } from './support/harness.js';
+import { connect, failure, startNode } from './support/harness.js';
 
 const key = 'a';
 const mebibyte = (name: string) => ({ type: 'put', key: name, value: new Uint8Array(2 ** 20) });
@@ -38,18 +38,4 @@ test('invalid arguments are rejected with their cause, and nothing is sent', asy
   }
   expect(await db.txn({})).toEqual({ ok: true, reads: [], writes: [] });
   expect(node.rows).toEqual([]);
-});
-
-test('an older node gets no transaction, and other operations are not disturbed', async () => {
-  const node = await startNode();
-  const db = await connect(node);
-  const [put, sent] = await Promise.all([db.put(key, '1'), failure(db.increment(key))]);
-  await node.stop();
-  await until(() => db.stats().channels[0]!.state !== 'ready');
-  const queued = failure(db.txn({ reads: [key] }, { timeoutMs: 60_000 }));
-  await node.listen();
-  const errors = [sent, await queued, await failure(db.watch({ key }).next())];
-  expect(errors.map(({ code }) => code)).toEqual(['UNIMPLEMENTED', 'UNIMPLEMENTED', 'UNIMPLEMENTED']);
-  expect(node.rows).toHaveLength(1);
-  expect(await db.get(key)).toMatchObject(put);
 });

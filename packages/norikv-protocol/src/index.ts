@@ -41,11 +41,19 @@ export {
   Transactions as TransactionsService,
 } from './gen/peer/v1/transactions_pb.js';
 export { hashTagOf, jumpHash, KEY_HASH_NAME, type KeyHasher, loadKeyHasher } from './key-hash.js';
-export { EXPIRY_REVISION, LIMITS, PORTS, PROTOCOL_REVISION, SHARD_COUNT_DEFAULT, VIEWS_REVISION } from './limits.js';
+export {
+  EXPIRY_REVISION,
+  LATEST_REVISION,
+  LIMITS,
+  PORTS,
+  PROTOCOL_REVISION,
+  REVISION_HEADER,
+  SHARD_COUNT_DEFAULT,
+  VIEWS_REVISION,
+} from './limits.js';
 export { type OperationColumns, OperationReader, validateOperationFrame } from './operation-frame.js';
 export {
   type AtomicKind,
-  LATEST_REVISION,
   OPERATION_KIND,
   OPERATIONS,
   type OperationKind,

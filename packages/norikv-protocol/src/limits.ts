@@ -54,6 +54,10 @@ export const PROTOCOL_REVISION = 1;
 export const EXPIRY_REVISION = 2;
 /** The first `protocol_revision` with views: snapshots and callback transactions. */
 export const VIEWS_REVISION = 3;
+/** The `protocol_revision` that a node of this release reports. */
+export const LATEST_REVISION = 4;
+/** The response header with the node's `protocol_revision`. It accompanies the cluster ID, from revision 4 on. */
+export const REVISION_HEADER = 'norikv-revision';
 
 /** Default ports of a node. */
 export const PORTS = Object.freeze({

@@ -5,7 +5,6 @@
 // read one table, as do the node's access rules and metrics. Code that must differ for each kind, such as executing
 // it, is a `switch` that ends with `satisfies never`. See "Adding an operation" in CONTRIBUTING.md.
 import type { Kv } from './gen/norikv/v1/kv_pb.js';
-import { PROTOCOL_REVISION, VIEWS_REVISION } from './limits.js';
 
 /** The values of the `kinds` column. `readTxn` is a transaction without writes. */
 export const OPERATION_KIND = Object.freeze({ get: 1, put: 2, delete: 3, scan: 4, txn: 5, readTxn: 6 } as const);
@@ -39,8 +38,6 @@ export interface OperationRule {
   readonly returnsValue: boolean;
   /** The unary method of `Kv` that does the same, if there is one. */
   readonly method: keyof (typeof Kv)['method'] | 'none';
-  /** The first `protocol_revision` that has it. An older node rejects the whole frame, and ends the stream. */
-  readonly revision: number;
 }
 
 /** The rule of each kind of operation. */
@@ -56,7 +53,6 @@ export const OPERATIONS = {
     options: [],
     returnsValue: true,
     method: 'get',
-    revision: 0,
   },
   put: {
     title: 'put',
@@ -68,7 +64,6 @@ export const OPERATIONS = {
     options: ['ttl', 'ifAbsent', 'ifVersion', 'atomic'],
     returnsValue: false,
     method: 'put',
-    revision: 0,
   },
   delete: {
     title: 'delete',
@@ -80,7 +75,6 @@ export const OPERATIONS = {
     options: ['ifVersion', 'atomic'],
     returnsValue: false,
     method: 'delete',
-    revision: 0,
   },
   scan: {
     title: 'scan',
@@ -92,7 +86,6 @@ export const OPERATIONS = {
     options: [],
     returnsValue: true,
     method: 'scan',
-    revision: 0,
   },
   txn: {
     title: 'transaction',
@@ -104,7 +97,6 @@ export const OPERATIONS = {
     options: [],
     returnsValue: true,
     method: 'txn',
-    revision: PROTOCOL_REVISION,
   },
   readTxn: {
     title: 'read-only transaction',
@@ -116,7 +108,6 @@ export const OPERATIONS = {
     options: [],
     returnsValue: true,
     method: 'txn',
-    revision: PROTOCOL_REVISION,
   },
 } as const satisfies Readonly<Record<OperationName, OperationRule>>;
 
@@ -135,9 +126,3 @@ const indexRules = (): readonly (OperationRule | undefined)[] => {
 
 /** The rules by their byte in the `kinds` column, for hot paths. Undefined for a kind that this release lacks. */
 export const RULE_OF_KIND = /* @__PURE__ */ indexRules();
-
-const latestRevision = (): number =>
-  Math.max(VIEWS_REVISION, ...Object.values(OPERATIONS).map(({ revision }) => revision));
-
-/** The `protocol_revision` that a node of this release reports. */
-export const LATEST_REVISION = /* @__PURE__ */ latestRevision();

@@ -3,7 +3,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect } from 'vitest';
 import type { Attempt, Reaction } from '../scripted-cluster.js';
-import { change } from '../scripted-watches.js';
 import { Session } from '../session.js';
 import { eventually, expectCode, type Scenario } from './scenario.js';
 
@@ -54,45 +53,24 @@ export const LOCK_FAULTS: readonly Scenario[] = [
     },
   },
   {
-    name: 'a waiter for a lock survives COMPACTED and an outage',
+    name: 'a waiter for a lock survives an outage, and pauses after a rejection without a ticket',
     async run(fixture) {
       const { cluster, db } = await fixture.connected(1);
-      const { watches } = cluster;
       const session = new Session(db);
       await session.put('lock', '', 3_600_000);
-      watches.publish(change('lock'));
-      const refusals: Reaction[] = ['COMPACTED', 'UNAVAILABLE'];
       const outage: Reaction[] = ['QUORUM_UNAVAILABLE', 'OUTCOME_UNKNOWN'];
-      watches.script = () => refusals.pop() ?? 'serve';
-      cluster.script = () => outage.pop() ?? 'serve';
+      const servedMs: number[] = [];
+      cluster.script = ({ request }) => {
+        if (request !== undefined && outage.length === 0) servedMs.push(performance.now());
+        return outage.pop() ?? 'serve';
+      };
+      cluster.watches.script = () => 'UNIMPLEMENTED';
       const release = async () => {
-        await eventually(() => expect(watches.streams.length).toBeGreaterThan(2));
-        outage.length = 0;
+        await eventually(() => expect(servedMs.length).toBeGreaterThan(3));
         await session.call({ op: 'delete', key: 'lock' });
-        watches.end('COMPACTED');
-        watches.publish(change('lock', { kind: 'delete', value: new Uint8Array(0) }));
       };
       const [lock] = await Promise.all([session.lock('lock', { ttlMs: 3_600_000 }), release()]);
-      expect(await session.get('lock')).toMatchObject({ version: lock!.token });
-      await lock!.release();
-      await eventually(() => expect(watches.streams.filter(({ feed }) => !feed.closed)).toEqual([]));
-    },
-  },
-  {
-    name: 'a waiter for a lock notices that its expiry was shortened',
-    async run(fixture) {
-      const { cluster, db } = await fixture.connected(1);
-      const session = new Session(db);
-      await session.put('lock', '', 3_600_000);
-      cluster.watches.publish(change('lock'));
-      const expire = async () => {
-        await eventually(() => expect(cluster.watches.streams[0]?.feed.taken).toBeGreaterThan(0));
-        // The gets that follow the start of the watch would otherwise find the key absent.
-        await sleep(500);
-        await session.call({ op: 'delete', key: 'lock' });
-        cluster.watches.publish(change('lock', { kind: 'touch', value: new Uint8Array(0), expiresAtMs: Date.now() }));
-      };
-      const [lock] = await Promise.all([session.lock('lock', { ttlMs: 3_600_000 }), expire()]);
+      expect(servedMs[3]! - servedMs[0]!).toBeGreaterThan(600);
       expect(await session.get('lock')).toMatchObject({ version: lock!.token });
     },
   },

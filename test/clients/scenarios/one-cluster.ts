@@ -7,11 +7,7 @@ import { codeOf, eventually, expectCode, type Fixture, put, range, type Scenario
 
 const keysAt = ({ attempts }: ScriptedCluster): string[] => attempts.map(({ key }) => key);
 
-/** An SDK without connection events may read from an older foreign node, if it discards the result. */
-const expectUntouched = (fixture: Fixture, { attempts }: ScriptedCluster): void => {
-  const mayRead = fixture.ignoresClusterHeader && !fixture.offers('connection events');
-  expect(attempts.filter(({ kind }) => kind === 'write' || !mayRead).map(({ key }) => key)).toEqual([]);
-};
+const expectUntouched = (cluster: ScriptedCluster): void => expect(keysAt(cluster)).toEqual([]);
 
 const expectServed = async (fixture: Fixture, db: DriverClient): Promise<void> => {
   for (const request of fixture.everyOperation()) expectCode(await db.send(request), 'OK');
@@ -25,7 +21,7 @@ const expectMismatch = (db: DriverClient): Promise<void> =>
     for (const response of responses) expectCode(response, 'CLUSTER_MISMATCH');
   });
 
-const SCENARIOS: readonly (Scenario & { readonly needsWithoutHeader?: string })[] = [
+export const ONE_CLUSTER: readonly Scenario[] = [
   {
     name: 'endpoints of two clusters are refused',
     async run(fixture) {
@@ -52,7 +48,7 @@ const SCENARIOS: readonly (Scenario & { readonly needsWithoutHeader?: string })[
       await expectMismatch(await fixture.connect(cluster.endpoints, { clusterId: newClusterId() }));
       const malformed = await fixture.connect(cluster.endpoints, { clusterId: cluster.id.slice(0, 8) });
       expectCode(await malformed.send(put('a')), 'INVALID_ARGUMENT');
-      expectUntouched(fixture, cluster);
+      expectUntouched(cluster);
       for (const clusterId of [` ${cluster.id.toUpperCase()}\r\n`, formerId]) {
         expectCode(await (await fixture.connect(cluster.endpoints, { clusterId })).send(put('a')), 'OK');
       }
@@ -60,7 +56,6 @@ const SCENARIOS: readonly (Scenario & { readonly needsWithoutHeader?: string })[
   },
   {
     name: 'a foreign node at a known address is skipped, and fails calls only while no other is reachable',
-    needsWithoutHeader: 'connection events',
     async run(fixture) {
       const { cluster, db } = await fixture.connected(2);
       const foreign = await fixture.cluster(1);
@@ -72,7 +67,7 @@ const SCENARIOS: readonly (Scenario & { readonly needsWithoutHeader?: string })[
       await expectMismatch(db);
       remaining!.link.heal();
       await eventually(() => expectServed(fixture, db));
-      expectUntouched(fixture, foreign);
+      expectUntouched(foreign);
     },
   },
   {
@@ -86,12 +81,11 @@ const SCENARIOS: readonly (Scenario & { readonly needsWithoutHeader?: string })[
       };
       await eventually(async () => expectCode(await db.send(put('a', { timeoutMs: 700 })), 'OUTCOME_UNKNOWN'));
       await expectMismatch(db);
-      expectUntouched(fixture, foreign);
+      expectUntouched(foreign);
     },
   },
   {
     name: 'a client follows a successor without its pending write, and refuses the former cluster and another restore',
-    needsWithoutHeader: 'connection events',
     async run(fixture) {
       const { cluster: former, db } = await fixture.connected(1);
       const restore = () => fixture.cluster(1, successorClusterId(former.id, newClusterId()));
@@ -110,17 +104,25 @@ const SCENARIOS: readonly (Scenario & { readonly needsWithoutHeader?: string })[
       for (const other of [lagging, sibling]) {
         former.nodes[0]!.replaceWith(other.nodes[0]!);
         await expectMismatch(db);
-        expectUntouched(fixture, other);
+        expectUntouched(other);
       }
     },
   },
-];
-
-export const ONE_CLUSTER: readonly Scenario[] = SCENARIOS.flatMap(({ name, needsWithoutHeader, run }) => [
-  { name, run },
   {
-    name: `${name}, on nodes that ignore the cluster ID header`,
-    needs: needsWithoutHeader,
-    run: (fixture) => run(Object.assign(fixture, { ignoresClusterHeader: true })),
+    name: 'a cluster with a live node before 0.7.0 is refused, unless a later release has taken over',
+    async run(fixture) {
+      const putWith = async (hasRevision3: boolean, members: readonly object[]) => {
+        const cluster = Object.assign(await fixture.cluster(2), { hasRevision3, members });
+        const response = await (await fixture.connect([cluster.endpoints[0]!])).send(put('a'));
+        if (response.error) expect(cluster.attempts.filter(({ kind }) => kind === 'write')).toEqual([]);
+        return response;
+      };
+      expect((await putWith(true, [{ version: '0.6.0' }])).error).toMatchObject({
+        code: 'CLUSTER_MISMATCH',
+        message: expect.stringContaining('Upgrade the nodes first'),
+      });
+      expectCode(await putWith(true, [{ version: '0.10.0' }, { version: '0.6.0', state: 'dead' }]), 'OK');
+      expectCode(await putWith(false, [{}, { version: '0.6.0' }]), 'OK');
+    },
   },
-]);
+];

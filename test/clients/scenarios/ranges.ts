@@ -38,8 +38,7 @@ const paged = async (fixture: Fixture, options: object = {}): Promise<Paged> => 
     const keys = rest.slice(0, query.limit || undefined).map((key) => Buffer.from(key));
     const next = keys.length < rest.length ? [page, from + keys.length] : [page + 1, 0];
     const nextToken = Uint8Array.from(next[0]! < PAGES.length ? next : []);
-    // The other pages have whole entries, as if an older node had served them.
-    if (query.countOnly && page <= 4) return { entries: [], count: keys.length, nextToken };
+    if (query.countOnly) return { entries: [], count: keys.length, nextToken };
     return { entries: keys.map((key) => ({ key, value: key, version: { term: 1, index: 1 } })), nextToken };
   };
   return { cluster, db, queries };
@@ -66,7 +65,7 @@ const cancelWhen = async (
 
 export const RANGE_PAGES: readonly Scenario[] = [
   {
-    name: 'scans and counts follow empty and short pages, also those of an older node',
+    name: 'scans and counts follow empty and short pages',
     async run(fixture) {
       const { db, queries } = await paged(fixture);
       for (const limit of [undefined, 1, 2, 5, 6]) {

@@ -25,7 +25,6 @@ export interface Scenario {
 /** Starts the clusters and clients of one scenario, and stops them afterwards. */
 export class Fixture {
   /** For the nodes of the clusters that start from now on. */
-  ignoresClusterHeader = false;
   pipelineUpgrade: string | undefined;
   readonly #sdk: TestedClient;
   readonly #driver: Driver;
@@ -65,7 +64,6 @@ export class Fixture {
   async cluster(nodes: number, id = newClusterId(), reportsRoles = false): Promise<ScriptedCluster> {
     const cluster = await ScriptedCluster.start(nodes, id, reportsRoles, this.pipelineUpgrade);
     this.#clusters.push(cluster);
-    for (const node of cluster.nodes) node.ignoresClusterHeader = this.ignoresClusterHeader;
     return cluster;
   }
 

@@ -1,7 +1,7 @@
 // Transactions under the failure contract, and the arguments that an SDK must reject itself.
 import { expect } from 'vitest';
 import { Session } from '../session.js';
-import { codeOf, eventually, expectCode, expectOneWrite, put, range, type Scenario } from './scenario.js';
+import { eventually, expectCode, expectOneWrite, range, type Scenario } from './scenario.js';
 
 const READ_ONLY = { op: 'txn', checks: [{ key: 'a', absent: true }], reads: ['a'] };
 const WRITING = { ...READ_ONLY, writes: [{ type: 'increment', key: 'a' }] };
@@ -34,24 +34,6 @@ export const TRANSACTION_FAULTS: readonly Scenario[] = [
       do expectCode(await db.send({ ...READ_ONLY, timeoutMs: 300 }), 'DEADLINE_EXCEEDED', 'UNAVAILABLE');
       while (reads().length === 0);
       expect(reads().filter(({ identity }) => identity !== undefined)).toEqual([]);
-    },
-  },
-  {
-    name: 'an older node fails transactions, watches and locks with UNIMPLEMENTED, and serves the rest',
-    async run(fixture) {
-      const cluster = await fixture.cluster(1);
-      cluster.nodes[0]!.lacksTxns = true;
-      cluster.script = ({ request }) => (request === undefined ? 'serve' : 'UNIMPLEMENTED');
-      cluster.watches.script = () => 'UNIMPLEMENTED';
-      const db = await fixture.connect(cluster.endpoints);
-      const lock = { op: 'lock', name: 'never held', key: 'a' };
-      const newer = [WRITING, READ_ONLY, { op: 'increment', key: 'a' }, { op: 'touch', key: 'a' }, lock];
-      // Concurrently, so that they would share frames.
-      const responses = await Promise.all(newer.flatMap((each, i) => [db.send(each), db.send(put(`${i}`))]));
-      expect(responses.map(codeOf)).toEqual(newer.flatMap(() => ['UNIMPLEMENTED', 'OK']));
-      await (await new Session(db).watch({ keys: ['a'] })).fails('UNIMPLEMENTED');
-      // Such a node would reject the whole frame.
-      if (fixture.offers('pipeline')) expect(cluster.attempts.filter(({ request }) => request)).toEqual([]);
     },
   },
   {

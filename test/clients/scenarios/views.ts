@@ -38,23 +38,4 @@ export const VIEW_FAULTS: readonly Scenario[] = [
       expect(cluster.attempts.filter(({ kind }) => kind === 'write')).toEqual([]);
     },
   },
-  {
-    name: 'views: a node that returns no view causes UNIMPLEMENTED',
-    needs: 'views',
-    async run(fixture) {
-      const { cluster, db } = await fixture.connected(1);
-      for (const request of [
-        { op: 'snapshot', steps: [] },
-        ...['scan', 'count'].map((op) => ({ op, prefix: 'a', snapshot: true })),
-        { op: 'transact', steps: [{ op: 'get', key: 'a' }, put('a')] },
-        { op: 'transact', steps: [{ op: 'count', prefix: 'a' }, put('a')] },
-      ]) {
-        expectCode(await db.send(request), 'UNIMPLEMENTED');
-      }
-      expect(cluster.attempts.filter(({ kind }) => kind !== 'get')).toEqual([]);
-      // Its page of one hash tag must not pass for that of a snapshot.
-      for (const op of ['scan', 'count'])
-        expectCode(await db.send({ op, prefix: '{a}', snapshot: true }), 'UNIMPLEMENTED');
-    },
-  },
 ];

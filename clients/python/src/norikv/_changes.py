@@ -103,10 +103,8 @@ def _selected(name: str, one: Bytes, plural: str, several: Iterable[Bytes]) -> l
     return listed if one is OMITTED else [*listed, one]
 
 
-def read_batch(response: Any, expiries: bool) -> WatchBatch:
+def read_batch(response: Any) -> WatchBatch:
     """Converts a ``WatchResponse``. Skips changes of unknown kinds."""
-    if expiries and not response.expiries:
-        raise error("UNIMPLEMENTED", "A node is too old for expiry events. Upgrade all nodes, or omit expiries")
     columns = (response.kinds, response.keys, response.values, response.terms, response.indexes)
     if any(len(column) != len(response.kinds) for column in (*columns, response.expiries_ms or response.kinds)):
         raise error("INTERNAL", "The node sent a watch response whose columns differ in length")

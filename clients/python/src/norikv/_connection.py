@@ -2,6 +2,7 @@
 
 import contextlib
 import logging
+import re
 import threading
 import time
 from collections.abc import Iterator
@@ -11,7 +12,6 @@ from typing import Any, Optional
 import grpc
 
 from ._dispatcher import Dispatcher
-from ._health import SILENCE
 from ._hedge import hedged
 from ._messages import HealthCheckResponse, ResultFrame, WatchClusterResponse
 from ._nodes import Candidate, Node, Stream
@@ -25,6 +25,9 @@ _WATCH_CLUSTER = "/norikv.v1.Meta/WatchCluster"
 _HEALTH_CHECK = "/grpc.health.v1.Health/Check"
 
 _NOTICES = (("norikv-quorum-notices", "1"), ("norikv-size-notices", "1"), ("norikv-role-notices", "1"))
+
+_ALIVE = 1
+"""``NODE_STATE_ALIVE``."""
 
 _HANDSHAKE_TIMEOUT = 5.0
 _HANDSHAKE_TIMEOUT_MAX = 60.0
@@ -141,9 +144,12 @@ class Connection(threading.Thread):
                 return Ending(token.explain(failure), "UNAUTHENTICATED"), False
         try:
             channel = self._replace_channel()
-            cluster_id, revision = _handshake(channel, metadata, self._handshake_timeout)
+            view = _handshake(channel, metadata, self._handshake_timeout)
+            if (problem := _old_node_problem(view)) is not None:
+                return Ending(problem, "CLUSTER_MISMATCH"), False
+            cluster_id = view.cluster_id.hex()
             if self._dispatcher.identify(cluster_id):
-                return self._exchange(channel, cluster_id, revision, metadata)
+                return self._exchange(channel, cluster_id, metadata)
             reason = f"it belongs to cluster {cluster_id}, not {self._dispatcher.nodes.cluster_id}"
             return Ending(reason, "CLUSTER_MISMATCH", cluster_id=cluster_id), False
         except Exception as failure:
@@ -160,13 +166,11 @@ class Connection(threading.Thread):
                 former.close()
             return channel
 
-    def _exchange(
-        self, channel: Any, cluster_id: str, revision: int, metadata: tuple[tuple[str, str], ...]
-    ) -> tuple[Ending, bool]:
+    def _exchange(self, channel: Any, cluster_id: str, metadata: tuple[tuple[str, str], ...]) -> tuple[Ending, bool]:
         headers = (*metadata, *_NOTICES, ("norikv-cluster-id", cluster_id))
         may_upgrade = self._transport.may_upgrade()
         asking = (("norikv-upgrade-notices", "1"),) if may_upgrade else ()
-        call, stream, started = self._open_stream(channel, revision, headers + asking)
+        call, stream, started = self._open_stream(channel, headers + asking)
         upgrade: Optional[Upgrade] = None
         stream.probe = partial(self._probe, stream, self._dispatcher.probed)
         stream.measure = partial(self._probe, stream, self._dispatcher.measured)
@@ -178,7 +182,7 @@ class Connection(threading.Thread):
                 with contextlib.suppress(grpc.FutureTimeoutError):
                     call.exception(_STATUS_WAIT)
             if call.is_active():
-                if self.candidate is not None and not self._is_better(channel, response, round_trip):
+                if self.candidate is not None and not self._is_better(response):
                     return Ending("it is not ready"), False
                 is_open = self._dispatcher.opened(stream, cluster_id, round_trip, self.candidate)
                 if not is_open:
@@ -221,15 +225,13 @@ class Connection(threading.Thread):
             self._upgrades = [*(each for each in self._upgrades if not each.is_finished), upgrade]
             return upgrade
 
-    def _open_stream(
-        self, channel: Any, revision: int, headers: tuple[tuple[str, str], ...]
-    ) -> tuple[Any, Stream, float]:
+    def _open_stream(self, channel: Any, headers: tuple[tuple[str, str], ...]) -> tuple[Any, Stream, float]:
         """Returns the first call that a node has responded to, its stream, and when it began."""
         opened: list[tuple[Any, Stream, float]] = []
 
         def start() -> Any:
             work, started = Signal(), time.monotonic()
-            stream = Stream(self._node, work.set, revision)
+            stream = Stream(self._node, work.set)
             call = channel.stream_stream(PIPELINE)(self._requests(stream, work), metadata=headers)
             stream.cancel = call.cancel
             opened.append((call, stream, started))
@@ -245,17 +247,9 @@ class Connection(threading.Thread):
                     stream.cancel = lambda: None
                     stream.wake()
 
-    def _is_better(self, channel: Any, response: dict[str, str], round_trip: float) -> bool:
-        """Whether a candidate's node is ready. Any node that responds is better than a frozen one.
-
-        An older node needs a health check. A proxy may send that to a frozen one, so a late response counts as ready.
-        """
-        if self._node.health.is_frozen:
-            return True
-        if "norikv-ready" in response:
-            return response["norikv-ready"] == "true"
-        check = channel.unary_unary(_HEALTH_CHECK).future(b"", timeout=SILENCE + 2 * round_trip)
-        return _is_serving(check) is not False
+    def _is_better(self, response: dict[str, str]) -> bool:
+        """Whether a candidate's node is ready. Any node that responds is better than a frozen one."""
+        return self._node.health.is_frozen or response.get("norikv-ready") != "false"
 
     def _requests(self, stream: Stream, work: Signal) -> Iterator[bytes]:
         # A proxy may have sent the stream to a frozen node, which never accepts it.
@@ -281,8 +275,8 @@ class Connection(threading.Thread):
         return Ending(f"invalid response: {failure!r}")
 
 
-def _handshake(channel: Any, metadata: tuple[tuple[str, str], ...], timeout: float) -> tuple[str, int]:
-    """Returns the node's cluster ID and protocol revision."""
+def _handshake(channel: Any, metadata: tuple[tuple[str, str], ...], timeout: float) -> Any:
+    """Returns the node's first ``ClusterView``."""
     views = hedged(partial(channel.unary_stream(_WATCH_CLUSTER), b"", metadata=metadata, timeout=timeout))
     try:
         view = WatchClusterResponse.FromString(next(views)).view
@@ -290,7 +284,15 @@ def _handshake(channel: Any, metadata: tuple[tuple[str, str], ...], timeout: flo
         views.cancel()
     if len(view.cluster_id) != 16:
         raise ValueError("the node reported no cluster ID")
-    return view.cluster_id.hex(), view.protocol_revision
+    return view
+
+
+def _old_node_problem(view: Any) -> Optional[str]:
+    """Describes a live member before 0.7.0, which would ignore options. No node of revision 4 serves beside one."""
+    for node in view.nodes if view.protocol_revision < 4 else ():
+        if node.state == _ALIVE and re.match(r"0\.[0-6]\.", node.version):
+            return f"{node.node_id} runs {node.version}; this client needs 0.7.0 or later. Upgrade the nodes first"
+    return None
 
 
 def _is_serving(probe: Any) -> Optional[bool]:

@@ -28,9 +28,6 @@ CONNECT_GRACE = 0.5
 """How long connecting waits for the other endpoints after the first, to compare their cluster IDs."""
 _LIGHT_READS = 64
 """More stale reads than this, in flight on one stream, can delay its health checks."""
-_FEATURES = {1: "transactions", 2: "keep_ttl"}
-"""What a row needs each ``protocol_revision`` for."""
-_REVISION = max(_FEATURES)
 
 
 class Dispatcher:
@@ -243,8 +240,6 @@ class Dispatcher:
                 return None
             if was_behind:
                 taken = self._refuse_late(taken, stream, now)
-            if stream.revision < _REVISION:
-                taken = self._refuse_unsupported(taken, stream)
             if not taken:
                 stream.wake()
                 return None
@@ -485,17 +480,6 @@ class Dispatcher:
                     continue
                 if stream.response_time.is_too_late(now - call.since, call.scope.deadline - now, self._awake):
                     self._end(operation, error("DEADLINE_EXCEEDED", TOO_LATE))
-        return [operation for operation in operations if operation.call is not None]
-
-    def _refuse_unsupported(self, operations: list[Operation], stream: Stream) -> list[Operation]:
-        """Ends the operations that the node does not understand, and returns the others."""
-        for operation in operations:
-            if (revision := operation.rows[0].revision) > stream.revision:
-                cause = f"{stream.node.address} is too old for {_FEATURES[revision]}"
-                with self._changing():
-                    self._end(
-                        operation, error("UNIMPLEMENTED", f"{cause}; upgrade all nodes. The request was not sent")
-                    )
         return [operation for operation in operations if operation.call is not None]
 
     def _drop(self, stream: Stream, reason: str) -> None:

@@ -31,7 +31,7 @@ class OutageError(DeadlineExceededError, UnavailableError):
 
 
 class ClusterMismatchError(NoriError):
-    """``CLUSTER_MISMATCH``: an endpoint belongs to another cluster. A write was not applied."""
+    """``CLUSTER_MISMATCH``: an endpoint belongs to another cluster, or is too old. A write was not applied."""
 
 
 class OutcomeUnknownError(NoriError):
@@ -68,7 +68,7 @@ class ConflictError(NoriError):
 
 
 class UnimplementedError(NoriError):
-    """``UNIMPLEMENTED``: a node of the cluster is too old for the request. A write was not applied."""
+    """``UNIMPLEMENTED``: a node or proxy does not support the request. A write was not applied."""
 
 
 _CLASSES = {

@@ -83,10 +83,6 @@ class Feed(Task):
 
     # The consumer.
 
-    @property
-    def has_started(self) -> bool:
-        return self._last is not None
-
     def is_ready(self) -> bool:
         return bool(self._batches) or self.is_ended
 
@@ -240,7 +236,7 @@ class Feed(Task):
                         self._queue(self._last._replace(changes=[], synced=True))
                 yield lost_at if trusted_at is None else min(lost_at, trusted_at)
             message = WatchResponse.FromString(response)
-            batch, no_quorum = read_batch(message, self._request.expiries), message.no_quorum
+            batch, no_quorum = read_batch(message), message.no_quorum
             is_synced = batch.synced
             was_synced |= is_synced
             self._accept(batch if trusted_at is None else batch._replace(synced=False), len(response))

@@ -1,7 +1,6 @@
 """The lock protocol of clients/locks.md, for both clients."""
 
 import contextlib
-import functools
 import math
 import os
 from collections.abc import Generator
@@ -13,7 +12,7 @@ from ._errors import NoriError, closed_error, copy_error, error
 from ._feed import MISMATCH_TIME, RETRYABLE
 from ._lock_watches import KeyWatch
 from ._operations import Call, Scope, jittered
-from ._rows import Delete, Get, Put, Row
+from ._rows import Delete, Put, Row
 from ._scheduler import Steps, Task
 from ._transactions import Claim, Claimed, touching
 from ._types import Bytes, Seconds, Version, quoted
@@ -148,16 +147,14 @@ class Lease(Task):
         while True:
             claimed: Claimed = yield from self._poll() if self._ticket else self._request(self._claim())
             self._ticket = claimed.ticket
-            if claimed.token is not None or claimed.ticket:
-                self._watch.close()
             if claimed.token is not None:
                 self.token, self._confirmed_at = claimed.token, self._sent_at
                 return True
             if not self._waits:
                 return False
             if not claimed.ticket:
-                get = Get(self.key, "lease", None)
-                yield from self._watch.until_released(claimed.current, functools.partial(self._request, get))
+                # A cluster of 0.7.0 that is held at a low feature level has no queues.
+                yield from self.sleep(_CLAIM_DELAY_MAX)
 
     def _poll(self) -> Generator[float, None, Claimed]:
         """Claims the lock for as long as the response has the same ticket."""

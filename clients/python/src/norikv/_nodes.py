@@ -61,10 +61,8 @@ class Node:
 class Stream:
     """One ``Kv.Pipeline`` call. It is open while it is its node's ``stream``."""
 
-    def __init__(self, node: Node, wake: Callable[[], None], revision: int = 0) -> None:
+    def __init__(self, node: Node, wake: Callable[[], None]) -> None:
         self.node = node
-        self.revision = revision
-        """The node's ``protocol_revision``."""
         self.wake = wake
         """Wakes the stream's sender."""
         self.probe: Callable[[], None] = lambda: None
@@ -258,7 +256,9 @@ class Nodes:
             if node.ending is not None and node.ending.refusal == "UNAUTHENTICATED":
                 return error("UNAUTHENTICATED", f"{node.address}: {node.ending.reason}")
         if all(node.ending is not None and node.ending.refusal is not None for node in self.all):
-            return self.mismatch() or error("UNAVAILABLE", f"TLS failed: {self._reasons()}")
+            if any(node.ending and node.ending.refusal == "CLUSTER_MISMATCH" for node in self.all):
+                return self.mismatch() or error("CLUSTER_MISMATCH", self._reasons())
+            return error("UNAVAILABLE", f"TLS failed: {self._reasons()}")
         return None
 
     def mismatch(self) -> Optional[NoriError]:

@@ -55,8 +55,6 @@ class Row(Protocol):
     writes: bool
     has_value: bool
     """Its result has an element in the ``values`` column."""
-    revision: int
-    """The lowest ``protocol_revision`` of a node that accepts it."""
 
     def add_to(self, columns: Columns) -> None: ...
 
@@ -98,7 +96,6 @@ class Get:
     __slots__ = ("consistency", "key", "max_staleness_ms", "size", "suits_follower")
     writes = False
     has_value = True
-    revision = 0
 
     def __init__(self, key: Bytes, consistency: Consistency, max_staleness: Optional[Seconds]) -> None:
         self.key = to_key(key)
@@ -125,7 +122,6 @@ class Put:
     __slots__ = ("if_absent", "if_version", "keep_ttl", "key", "size", "ttl_ms", "value")
     writes = True
     has_value = False
-    revision = 0
 
     @explained
     def __init__(
@@ -175,7 +171,6 @@ class Delete:
     __slots__ = ("if_version", "key", "size")
     writes = True
     has_value = False
-    revision = 0
 
     @explained
     def __init__(self, key: Bytes, *, if_version: VersionLike = OMITTED) -> None:
@@ -200,7 +195,6 @@ class ScanPage(list[Union[Entry, KeyEntry]]):
 
     next_token: bytes
     key_count: int
-    """Includes the entries that an older node sends instead of a count."""
     covered: Optional[dict[str, bytes]] = None
     """In a view: the fields of the ``KeyRange`` that the page has examined."""
     view = b""
@@ -210,15 +204,13 @@ class ScanPage(list[Union[Entry, KeyEntry]]):
 class Scan:
     """Reads one page of a scan."""
 
-    __slots__ = ("is_current", "keys_only", "request", "size", "suits_follower", "with_expiry")
+    __slots__ = ("is_current", "keys_only", "request", "size", "suits_follower")
     writes = False
     has_value = True
-    revision = 0
 
     def __init__(self, request: Any) -> None:
         self.request: bytes = request.SerializeToString()
         self.size = len(self.request)
-        self.with_expiry: bool = request.with_expiry
         self.keys_only: bool = request.keys_only or request.count_only
         self.is_current = not (request.view or request.open_snapshot or request.consistency == STALE)
         self.suits_follower = _suits_follower(request.consistency, request.max_staleness_ms)
@@ -233,8 +225,6 @@ class Scan:
 
     def read(self, _found: bool, value: bytes, _version: Version, _expiry_ms: float) -> Union[ScanPage, NoriError]:
         response = ScanResponse.FromString(value)
-        if self.with_expiry and not all(entry.HasField("expires_at_ms") for entry in response.entries):
-            return error("UNIMPLEMENTED", "The node is too old for a scan with with_expiry; upgrade all nodes")
         if self.keys_only:
             page = ScanPage(KeyEntry(entry.key, read_expiry(entry.expires_at_ms)) for entry in response.entries)
         else:

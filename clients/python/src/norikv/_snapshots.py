@@ -37,7 +37,7 @@ class _Lifetime(Task):
         super().__init__(engine.scheduler)
         self.view = view
         self.prefix = prefix
-        """An older node ignores it, so the client checks the reads too."""
+        """The client refuses a read outside it without a request."""
         self.closed: Optional[NoriError] = None
         """What reads raise from now on."""
         self.scans: set[int] = set()
@@ -167,8 +167,8 @@ class _SnapshotPages(Pages):
 
     def _fetch(self) -> Plan[ScanPage]:
         if self._view is None:
-            if _has_hash_tag(self._request.prefix) and (first := (yield from self._open_with_page())) is not None:
-                return first
+            if _has_hash_tag(self._request.prefix):
+                return (yield from self._open_with_page())
             self._view = yield from open_snapshot(self._client, self._scope, self._request.prefix, is_implicit=True)
         self._request.view = self._view.token()
         page = yield from super()._fetch()
@@ -176,8 +176,8 @@ class _SnapshotPages(Pages):
             self.close()
         return page
 
-    def _open_with_page(self) -> Plan[Optional[ScanPage]]:
-        """Within one hash tag, a short scan takes a single request. ``None``: the node is too old for that."""
+    def _open_with_page(self) -> Plan[ScanPage]:
+        """Within one hash tag, a short scan takes a single request."""
         self._request.open_snapshot = True
         page = yield from super()._fetch()
         self._request.open_snapshot = False
@@ -185,7 +185,7 @@ class _SnapshotPages(Pages):
             lifetime = _Lifetime(self._client._ready_engine(), self._scope, self._request.prefix, True, page.view)
             self._view = SnapshotView(self._client, lifetime)
             self._client._start(lifetime)
-        return None if page.covered is None else page
+        return page
 
     def entries(self, page: ScanPage) -> Iterator[Union[Entry, KeyEntry]]:
         if self._view is None:

@@ -141,7 +141,6 @@ class Txn:
         request = TxnRequest(
             checks=map(_encode_check, checks), reads=self.read_keys, writes=map(_encode_write, writes), **fields
         )
-        self.revision = 2 if any(isinstance(write, Put) and write.keep_ttl for write in writes) else 1
         self._checked = [check.key for check in checks]
         self.written = {write.key: write for write in writes}
         if len(self.written) < len(writes):
@@ -213,11 +212,10 @@ def to_row(put: Put) -> Row:
 
 
 class Claimed(NamedTuple):
-    """The result of a claim: the lock's token, or else the waiter's ticket and the version of the key."""
+    """The result of a claim: the lock's token, or else the waiter's ticket."""
 
     token: Optional[Version]
     ticket: int = 0
-    current: Optional[Version] = None
 
 
 class Claim(Txn):
@@ -230,8 +228,7 @@ class Claim(Txn):
         response = TxnResponse.FromString(value)
         if not response.HasField("failure"):
             return Claimed(read_version(response.writes[0].version))
-        failure = response.failure
-        return Claimed(None, failure.ticket, read_version(failure.current) if failure.HasField("current") else None)
+        return Claimed(None, response.failure.ticket)
 
 
 def _encode_check(check: Check) -> dict[str, Any]:

@@ -34,9 +34,9 @@ class ViewTxn(Txn):
 
 
 def opened_view(response: Any) -> bytes:
-    """Returns the view that a request has opened. An older node ignores that part of the request."""
+    """Returns the view that a request has opened."""
     if not response.view:
-        raise error("UNIMPLEMENTED", "A node is too old for snapshots and transact. Upgrade all nodes")
+        raise error("INTERNAL", "The node has opened no view")
     return bytes(response.view)
 
 

@@ -224,7 +224,7 @@ class WatchStream:
         if not call.done():
             return None
         failure, status = _error_detail(call), call.code()
-        if failure is not None and failure.code not in ("UNAUTHENTICATED", "UNIMPLEMENTED"):
+        if failure is not None and failure.code != "UNAUTHENTICATED":
             # Behind a load balancer, a new connection may reach another node.
             is_settled = self.link.scheduler.clock() - self.link.opened_at >= _SETTLED_TIME
             self.link.is_retired |= is_settled and failure.code in ("UNAVAILABLE", "QUORUM_UNAVAILABLE")
@@ -232,8 +232,6 @@ class WatchStream:
         code = status.name if status.name in _FINAL_STATUSES else "UNAVAILABLE"
         self.link.is_retired |= code == "UNAVAILABLE"
         reason = self._transport.ending(call.details(), status).reason
-        if code == "UNIMPLEMENTED":
-            reason = f"{reason.rstrip('.')}. Upgrade all nodes that are too old for watch, if any"
         return error(code, f"{address}: {reason}")
 
     def close(self, retires: bool = False) -> None:

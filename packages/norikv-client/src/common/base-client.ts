@@ -125,7 +125,6 @@ export abstract class BaseClient {
     this.#ranges = new RangeReader(backend.rows, CLIENT_READS, (range, options) => this.#scanSource(range, options));
     this.#recipes = {
       scope: backend.scope,
-      get: (key, options) => backend.get(key, options, undefined),
       delete: (...args) => this.delete(...args),
       locks: backend.locks,
       watch: backend.watch,
@@ -324,7 +323,7 @@ export abstract class BaseClient {
    * Opens a snapshot of all keys, or of a `prefix`, which has every write acknowledged before this call. Close it soon,
    * because the nodes keep overwritten values for it.
    *
-   * @throws NoriError `RESOURCE_EXHAUSTED` if too many are open, `UNIMPLEMENTED` if a node is too old
+   * @throws NoriError `RESOURCE_EXHAUSTED` if too many are open
    */
   async snapshot(options: SnapshotOptions = NO_OPTIONS, extra?: never): Promise<Snapshot> {
     const host = this.#viewHost();
@@ -488,7 +487,6 @@ export abstract class BaseClient {
   /**
    * A watch that also delivers one change of kind `expire` for each key that expires.
    *
-   * The iterator throws `UNIMPLEMENTED` if a node is too old for that, or holds the feature level.
    */
   watch(options: ExpiryWatchOptions, extra?: never): Watch<ChangeOrExpiry>;
   /** With `expiries` and `as`, keys and values are decoded. A binary key or an invalid value ends the watch. */

@@ -80,14 +80,13 @@ const toChange = ({ kind, key, value, version, expiresAtMs }: WatchChangeFields)
   return expiresAtMs === 0 ? change : { ...change, expiresAtMs };
 };
 
-const toBatch = (response: WatchBatchFields, request: WatchRequest): Batch => {
-  const { changes, cursor, synced, reset, unreachableGroups, expiries } = response;
-  // An older node ignores the request for expiries.
-  if (request.expiries && !expiries) {
-    throw new NoriError('UNIMPLEMENTED', 'The node is too old to send expiry events; upgrade all nodes');
-  }
-  return { changes: changes.map(toChange), cursor: cursor || undefined, synced, reset, unreachableGroups };
-};
+const toBatch = ({ changes, cursor, synced, reset, unreachableGroups }: WatchBatchFields): Batch => ({
+  changes: changes.map(toChange),
+  cursor: cursor || undefined,
+  synced,
+  reset,
+  unreachableGroups,
+});
 
 type Status = Pick<Batch, 'cursor' | 'synced' | 'unreachableGroups'>;
 
@@ -280,7 +279,7 @@ export class ChangeFeed<Stream extends WatchStream = WatchStream> implements Wat
       if (message === undefined) return undefined;
       const response = decodeWatchResponse(message);
       this.#closeSlow();
-      const batch = this.#accept(toBatch(response, this.#request), response.noQuorum);
+      const batch = this.#accept(toBatch(response), response.noQuorum);
       const stream = this.#stream;
       if (!batch?.synced || !stream || !this.#lag.mayBeBehind || !(await this.#hasMore(stream))) return batch;
       return batch.changes.length > 0 || batch.reset ? { ...batch, synced: false } : undefined;

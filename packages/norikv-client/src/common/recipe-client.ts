@@ -1,14 +1,13 @@
 import type { FeedPolicy } from './change-feed.js';
 import type { ClientScope } from './client-scope.js';
 import type { LockSession } from './lock-session.js';
-import type { Bytes, DeleteOptions, DeleteResult, GetResult, OperationOptions } from './types.js';
+import type { Bytes, DeleteOptions, DeleteResult } from './types.js';
 import type { ChangeOrExpiry, ExpiryWatchOptions, Watch } from './watch-types.js';
 
 /** A client, as its locks and live maps see it. */
 export interface RecipeClient {
   readonly scope: ClientScope;
   readonly locks: LockSession;
-  get(key: Bytes, options: OperationOptions): Promise<GetResult | undefined>;
   delete(key: Bytes, options: DeleteOptions): Promise<DeleteResult>;
   watch(options: Partial<ExpiryWatchOptions>, policy: FeedPolicy): Watch<ChangeOrExpiry>;
 }

@@ -4,13 +4,7 @@ import { FIRST_PAGE, type ScanPage, type ScanRange, type ScanSource } from './sc
 import type { Bytes, Format, ScanEntry, ScanKey } from './types.js';
 import { decodeKeyed } from './values.js';
 
-/** An older node ignores the request for expiry, and its entries must not pass for keys that never expire. */
-const checkExpiry = ({ entries }: ScanPage): void => {
-  if (entries.every(({ expiresAtMs }) => expiresAtMs !== undefined)) return;
-  throw new NoriError('UNIMPLEMENTED', 'A node is too old to report when keys expire. Upgrade all nodes');
-};
-
-/** Drops an expiry of 0, and the values that an older node sends to a keys-only scan. */
+/** Drops an expiry of 0, and the empty value and version of a keys-only scan. */
 const toResult = (entry: ScanEntry, keysOnly: boolean): ScanEntry | ScanKey => {
   const { key, value, version, expiresAtMs } = entry;
   if (keysOnly) return expiresAtMs ? { key, expiresAtMs } : { key };
@@ -35,7 +29,7 @@ interface ScanLimits {
 
 async function* run(
   source: ScanSource,
-  { keysOnly, withExpiry }: ScanRange,
+  { keysOnly }: ScanRange,
   limits: ScanLimits,
   position: Position,
 ): AsyncGenerator<ScanKey<Bytes>, void, undefined> {
@@ -56,7 +50,6 @@ async function* run(
         // Avoid an unhandled rejection if the caller stops before it needs this page.
         next.catch(() => {});
       }
-      if (withExpiry) checkExpiry(page);
       position.entries = entries;
       position.at = 0;
       while (position.at < entries.length) {

@@ -72,7 +72,7 @@ export const scanRange = (options: AnyFormat<KeyScanOptions>, toBytes: ToBytes):
   };
 };
 
-/** Adds up the pages of a `countOnly` scan. An older node sends entries instead of a count. */
+/** Adds up the pages of a `countOnly` scan. A transaction with buffered writes returns entries instead. */
 export const countKeys = async (source: ScanSource, signal: AbortSignal | undefined): Promise<number> => {
   const unsubscribe = signal && source.stopWith(signal);
   try {

@@ -23,7 +23,7 @@ const hasPrefix = (key: Uint8Array | undefined, prefix: Uint8Array): boolean =>
 export class SnapshotView {
   readonly #host: ViewHost;
   readonly #view: Uint8Array;
-  /** A node of an older release ignores the prefix, so the client checks the reads too. */
+  /** The client refuses a read outside the prefix without a request. */
   readonly #prefix: Uint8Array;
   #leave: (() => void) | undefined;
   #error: NoriError | undefined;
@@ -141,10 +141,7 @@ export class SnapshotPages implements ScanSource {
 
   async page(token: Uint8Array, limit: number): Promise<ScanPage> {
     const { prefix } = this.#range;
-    if (this.#view === undefined && hashTagOf(prefix) !== prefix) {
-      const first = await this.#openWithPage(token, limit);
-      if (first !== undefined) return first;
-    }
+    if (this.#view === undefined && hashTagOf(prefix) !== prefix) return this.#openWithPage(token, limit);
     const options = { prefix, timeoutMs: this.#timeoutMs, signal: this.#signal };
     this.#view ??= await SnapshotView.open(this.#host, options, 'scan');
     this.#pages ??= this.#start(this.#view);
@@ -156,12 +153,11 @@ export class SnapshotPages implements ScanSource {
     return page;
   }
 
-  /** Within one hash tag, a short scan takes a single request. Undefined: the node is too old for that. */
-  async #openWithPage(token: Uint8Array, limit: number): Promise<ScanPage | undefined> {
+  /** Within one hash tag, a short scan takes a single request. */
+  async #openWithPage(token: Uint8Array, limit: number): Promise<ScanPage> {
     const source = this.#host.scanSource({ ...this.#range, openSnapshot: true }, this.#timeoutMs);
     const unsubscribe = this.#signal && source.stopWith(this.#signal);
     const page = await source.page(token, limit).finally(unsubscribe);
-    if (page.covered === undefined) return undefined;
     if (page.view !== undefined) {
       this.#view = new SnapshotView(this.#host, page.view, this.#range.prefix).closeWithClient();
       this.#pages = this.#start(this.#view);

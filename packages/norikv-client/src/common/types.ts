@@ -63,7 +63,7 @@ export interface OperationOptions {
 export interface PutOptions extends OperationOptions {
   /** The time to live in milliseconds, a positive integer. Default: no expiry. */
   readonly ttlMs?: number | undefined;
-  /** Keep the key's expiry, instead of a `ttlMs`. An absent key gets none. `UNIMPLEMENTED` below feature level 8. */
+  /** Keep the key's expiry, instead of a `ttlMs`. An absent key gets none. */
   readonly keepTtl?: boolean | undefined;
   /** Write only if the key does not exist; otherwise `ALREADY_EXISTS`. */
   readonly ifAbsent?: boolean;
@@ -173,7 +173,7 @@ export interface KeyScanOptions extends CountOptions {
   readonly limit?: number | undefined;
   /** Descending order. */
   readonly reverse?: boolean | undefined;
-  /** Adds `expiresAtMs` to the entries that expire. Fails with `UNIMPLEMENTED` if a node is too old to report it. */
+  /** Adds `expiresAtMs` to the entries that expire. */
   readonly withExpiry?: boolean | undefined;
   /** Yields entries without `value` and `version`, which the nodes then do not read. */
   readonly keysOnly?: boolean | undefined;

@@ -23,10 +23,10 @@ export const EMPTY_TXN: TxnFields = { checks: [], reads: [], writes: [] };
 
 export const ignore = (): void => {};
 
-/** The view that a request has opened. An older node ignores that part of the request. */
+/** The view that a request has opened. */
 export const openedView = (response: TxnResultFields): Uint8Array => {
   if (response.ok && response.view !== undefined) return response.view;
-  throw new NoriError('UNIMPLEMENTED', 'A node is too old for snapshots and transact. Upgrade all nodes');
+  throw new NoriError('INTERNAL', 'The node has opened no view');
 };
 
 /** Reads any number of keys. It halves its requests while a node refuses them, because values may be too large. */

@@ -33,7 +33,7 @@ export interface WatchOptions extends WatchRanges {
 
 /** Options of a `watch` that may deliver expiries. */
 export interface ExpiryWatchOptions extends WatchOptions {
-  /** Also deliver a change of kind `expire` when a key expires. Fails with `UNIMPLEMENTED` below feature level 8. */
+  /** Also deliver a change of kind `expire` when a key expires. */
   readonly expiries: boolean | undefined;
 }
 

@@ -6,6 +6,7 @@ import {
   type ClusterView as ViewMessage,
 } from 'norikv-protocol';
 import { NoriError } from '../common/errors.js';
+import { oldNodeProblem } from '../common/node-version.js';
 import type { ClusterView, NodeView } from '../common/types.js';
 
 const STATES: Readonly<Record<number, NodeView['state']>> = {
@@ -271,6 +272,8 @@ export class ClusterMap {
 
   #verify(message: ViewMessage, address: string): void {
     const mismatch = (what: string) => new NoriError('CLUSTER_MISMATCH', `The node at ${address} ${what}`);
+    const problem = oldNodeProblem(message);
+    if (problem !== undefined) throw mismatch(problem);
     if (message.keyHash !== KEY_HASH_NAME) {
       throw mismatch(
         `uses the key hash ${JSON.stringify(message.keyHash)}; this client supports only ${KEY_HASH_NAME}`,

@@ -1,4 +1,4 @@
-import { LATEST_REVISION, NodeRole, OPERATION_KIND, type ClusterView as ViewMessage } from 'norikv-protocol';
+import { NodeRole, OPERATION_KIND, type ClusterView as ViewMessage } from 'norikv-protocol';
 import { type ClientClock, type ClientTimer, nextTick, UNREF } from '../clock.js';
 import { errorText, NoriError } from '../common/errors.js';
 import { backoffMs } from '../common/retry.js';
@@ -142,7 +142,6 @@ export class Channel implements OperationHolder, ReplacerHost {
   #lastError: Error | undefined;
   #nodeId = '';
   /** That of the connected node, which would reject a whole frame that contains an operation of a later one. */
-  #protocolRevision = 0;
 
   readonly #owner: ConnectionOwner = {
     onView: (view) => this.onView(view),
@@ -308,10 +307,6 @@ export class Channel implements OperationHolder, ReplacerHost {
 
   /** Queues an operation for the next flush, or for the next connection. */
   enqueue(operation: Operation): void {
-    if (operation.rule.revision > this.#protocolRevision && this.#pipeline !== undefined && !this.#draining) {
-      this.#refuseTooNew(operation);
-      return;
-    }
     operation.state = STATE.queued;
     operation.channel = this;
     this.#queue.push(operation);
@@ -491,32 +486,18 @@ export class Channel implements OperationHolder, ReplacerHost {
   }
 
   #use(connection: PipelineConnection): void {
-    const { pipeline, handshakeMs, protocolRevision, lacksQuorum } = connection;
+    const { pipeline, handshakeMs, lacksQuorum } = connection;
     this.#connects++;
     this.#state = 'ready';
     this.#isUnresponsive = false;
     this.#isReceiving = false;
-    this.#protocolRevision = protocolRevision;
     this.#pipeline = pipeline;
     this.health.attach(connection, handshakeMs);
     this.health.lacksQuorum = lacksQuorum;
     this.distance = new Distance(this.clock, connection);
-    if (protocolRevision < LATEST_REVISION) {
-      for (const operation of this.takeWhere(({ rule }) => rule.revision > protocolRevision))
-        this.#refuseTooNew(operation);
-    }
     this.#schedule();
     this.#listener.onReady(this);
     if (!this.isProxy && !this.#listener.isAdvertised(this.address)) void this.#identify();
-  }
-
-  #refuseTooNew(operation: Operation): void {
-    const { label } = operation.rule;
-    const what = label === 'txn' ? 'transactions' : `${label} operations`;
-    const message = `The node at ${this.address} is too old for ${what}, so nothing was sent. Upgrade all nodes`;
-    const failure = { message, current: undefined, leaderAddress: '', leaderTerm: 0, retryAfterMs: 0 };
-    operation.attemptMs = this.now();
-    this.#host.failed(operation, this, { ...failure, code: 'UNIMPLEMENTED' });
   }
 
   #drain(): void {

@@ -3,8 +3,8 @@ import { ProtocolError, READY_HEADER } from 'norikv-protocol';
 import { type Carrier, type CarrierEvents, endOf, PIPELINE_PATH, resultSplitter } from './carrier.js';
 
 export interface GrpcCarrierEvents extends CarrierEvents {
-  /** A node has accepted the stream. An older one does not say whether it is ready. */
-  onOpen(isReady: boolean | undefined): void;
+  /** A node has accepted the stream. */
+  onOpen(isReady: boolean): void;
 }
 
 /**
@@ -39,10 +39,9 @@ export class GrpcCarrier implements Carrier {
     const splitter = resultSplitter(events.onMessage);
     stream.on('response', (response) => {
       const status = Number(response[constants.HTTP2_HEADER_STATUS]);
-      const ready = response[READY_HEADER];
       if (status !== 200) this.#end(`The node responded with HTTP status ${status}`);
       else if (response['grpc-status'] !== undefined) this.#trailers = response;
-      else if (!this.#ended) events.onOpen(ready === undefined ? undefined : ready === 'true');
+      else if (!this.#ended) events.onOpen(response[READY_HEADER] !== 'false');
     });
     stream.on('trailers', (trailers) => {
       this.#trailers = trailers;

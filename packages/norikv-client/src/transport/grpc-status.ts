@@ -4,7 +4,7 @@ import { AnySchema } from '@bufbuild/protobuf/wkt';
 import { type ErrorCodeName, ErrorDetailSchema, errorCodeName, FieldReader } from 'norikv-protocol';
 import { NoriError } from '../common/errors.js';
 
-/** The permanent errors among the statuses that a proxy or an older node sends without details. */
+/** The permanent errors among the statuses that a proxy sends without details. */
 const PERMANENT: Readonly<Record<string, ErrorCodeName>> = {
   3: 'INVALID_ARGUMENT',
   7: 'PERMISSION_DENIED',

@@ -20,7 +20,7 @@ export interface ConnectionHost extends PipelineHost {
 /** Receives the events of a {@link PipelineConnection}. */
 export interface ConnectionOwner extends Partial<Omit<PipelineEvents, 'onEnd' | 'onOpen'>> {
   /** A node has accepted the pipeline. An owner with this callback must send nothing before, so it can be repeated. */
-  onOpen?(isReady: boolean | undefined): void;
+  onOpen?(isReady: boolean): void;
   /** Throwing rejects the node. */
   onView?(view: ClusterView): void;
   /** The first view was accepted, and the pipeline takes operations. */
@@ -45,8 +45,6 @@ export class PipelineConnection implements OperationHolder, PipelineEvents, Prob
   pipeline: Pipeline | undefined;
   /** How long that took. */
   handshakeMs = 0;
-  /** The node's `protocol_revision`. Known once the first view has arrived. */
-  protocolRevision = 0;
   /** The node's latest notice says that it cannot reach a quorum. */
   lacksQuorum = false;
   role: NodeRole = NodeRole.UNSPECIFIED;
@@ -63,10 +61,7 @@ export class PipelineConnection implements OperationHolder, PipelineEvents, Prob
       host.address,
       host.options,
       {
-        onView: (view) => {
-          this.protocolRevision = view.protocolRevision;
-          this.owner.onView?.(view);
-        },
+        onView: (view) => this.owner.onView?.(view),
         onReady: (session, headers) => {
           this.handshakeMs = host.now() - startedMs;
           // A load balancer may send this stream to another node than the cluster watch.
@@ -133,7 +128,7 @@ export class PipelineConnection implements OperationHolder, PipelineEvents, Prob
 
   // PipelineEvents.
 
-  onOpen(isReady: boolean | undefined, pipeline: Pipeline): void {
+  onOpen(isReady: boolean, pipeline: Pipeline): void {
     this.#keepOnly(pipeline);
     this.owner.onOpen?.(isReady);
   }

@@ -37,8 +37,8 @@ export interface PipelineHost extends ResultListener, CarriersHost {
 
 /** What happens on the stream of a {@link Pipeline}. */
 export interface PipelineEvents {
-  /** A node has accepted the stream. An older one does not say whether it is ready. */
-  onOpen(isReady: boolean | undefined, pipeline: Pipeline): void;
+  /** A node has accepted the stream. */
+  onOpen(isReady: boolean, pipeline: Pipeline): void;
   /** Bytes have arrived, possibly only part of a frame. */
   onData(): void;
   /**

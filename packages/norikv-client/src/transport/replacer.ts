@@ -1,5 +1,4 @@
 import type { ClusterView } from 'norikv-protocol';
-import { UNREF } from '../clock.js';
 import { RedialBackoff } from '../common/retry.js';
 import type { Operation } from '../operation.js';
 import { type ConnectionHost, PipelineConnection } from './pipeline-connection.js';
@@ -7,8 +6,6 @@ import { type ConnectionHost, PipelineConnection } from './pipeline-connection.j
 /** An attempt is abandoned when the next is due, so it gets at least this long, and the round trips of a handshake. */
 const ATTEMPT_MS = 1_000;
 const HANDSHAKE_ROUND_TRIPS = 8;
-/** An older node needs a health check. A proxy may send that to a frozen one, so a late response counts as ready. */
-const CHECK_MS = 200;
 
 /** The channel, as seen by its {@link Replacer}. */
 export interface ReplacerHost extends ConnectionHost {
@@ -56,7 +53,7 @@ export class Replacer {
     if (!this.#backoff.take(host.now(), ATTEMPT_MS + HANDSHAKE_ROUND_TRIPS * host.health.roundTripMs)) return;
     this.cancel();
     const drop = (): void => this.cancel();
-    const onOpen = (isReady: boolean | undefined): void => void this.#offer(this.#candidate!, isReady);
+    const onOpen = (isReady: boolean): void => this.#offer(this.#candidate!, isReady);
     try {
       const owner = { onView: (view: ClusterView) => host.onView(view), onOpen, onDraining: drop, onEnd: drop };
       this.#candidate = new PipelineConnection(host, owner, ++this.dials);
@@ -89,16 +86,10 @@ export class Replacer {
     for (const old of [...this.#retired]) this.#end(old, reason);
   }
 
-  async #offer(candidate: PipelineConnection, saysReady: boolean | undefined): Promise<void> {
-    const { clock, health } = this.#host;
+  #offer(candidate: PipelineConnection, isReady: boolean): void {
+    const { health } = this.#host;
     // Any node that responds is better than a frozen one.
-    const isReady = await new Promise<boolean>((resolve) => {
-      if (health.isFrozen || saysReady !== undefined) return resolve(health.isFrozen || saysReady === true);
-      clock.setTimer(CHECK_MS + 2 * health.roundTripMs, () => resolve(true), UNREF);
-      void candidate.connection.checkHealth().then(resolve);
-    });
-    if (candidate !== this.#candidate) return;
-    if (isReady && health.isSuspect && (health.isFrozen || !candidate.lacksQuorum)) {
+    if (health.isSuspect && (health.isFrozen || (isReady && !candidate.lacksQuorum))) {
       this.#candidate = undefined;
       this.#host.takeOver(candidate);
     } else this.cancel();

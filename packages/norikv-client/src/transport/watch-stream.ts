@@ -108,7 +108,7 @@ export class GrpcWatchStream implements WatchStream {
       this.#status = statusError(headers);
       // As gRPC specifies, 404 means an unknown method.
       if (status === 404)
-        this.#status = new NoriError('UNIMPLEMENTED', `${this.address} has no watch; upgrade all nodes`);
+        this.#status = new NoriError('UNIMPLEMENTED', `${this.address} does not serve Kv.Watch; let any proxy pass it`);
       if (status !== 200) this.#lose(`HTTP status ${status}`);
     });
     stream.on('trailers', (headers) => (this.#status = statusError(headers)));

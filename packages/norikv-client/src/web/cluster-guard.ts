@@ -8,27 +8,22 @@ const replaces = (id: string, formerId: string): boolean => id === formerId || i
 export class ClusterGuard {
   /** Undefined until the client has reached a cluster, unless it is configured. */
   id: string | undefined;
-  readonly #isConfigured: boolean;
   readonly #warned = new Set<Endpoint>();
 
   constructor(id: string | undefined) {
     this.id = id;
-    this.#isConfigured = id !== undefined;
   }
 
-  /** Whether an endpoint with this ID may get work. An ID that a proxy hides is accepted unless one is configured. */
+  /** Whether an endpoint with this ID may get work. */
   accepts(id: string | undefined): boolean {
-    return id === '' ? !this.#isConfigured : id !== undefined && id === this.id;
+    return id !== undefined && id === this.id;
   }
 
   /** Adopts `id` if it is the first or a successor. Returns the failure if the endpoint must not be used. */
   admit(endpoint: Endpoint, id: string): Failure | undefined {
-    if (id !== '' && (this.id === undefined || replaces(id, this.id))) this.id = id;
+    if (this.id === undefined || replaces(id, this.id)) this.id = id;
     if (this.accepts(id)) return undefined;
-    const message =
-      id === ''
-        ? `${endpoint.url} hides its cluster ID; let the proxy pass norikv-cluster-id or Meta/WatchCluster`
-        : `${endpoint.url} belongs to cluster ${id}, not ${this.id}; correct endpoints or clusterId`;
+    const message = `${endpoint.url} belongs to cluster ${id}, not ${this.id}; correct endpoints or clusterId`;
     if (!this.#warned.has(endpoint)) console.warn(`NoriKV: ${message}`);
     this.#warned.add(endpoint);
     return { code: 'CLUSTER_MISMATCH', message };

@@ -13,10 +13,8 @@ export class Endpoint {
   isReached = false;
   /** It is down, frozen, isolated or foreign, and is used only after the others have failed. */
   isAvoided = false;
-  /** Undefined: to be found out. Empty: a proxy hides it. */
+  /** Undefined until a handshake has found it, and has accepted the node's release. */
   clusterId: string | undefined;
-  /** The node ignores the cluster ID header, or a proxy removes the header from responses. */
-  ignoresClusterId = false;
   /** When part of a response last arrived. */
   heardMs = Number.NEGATIVE_INFINITY;
   /** When the last health check was sent. */
@@ -50,7 +48,6 @@ export class Endpoint {
   /** Requires a new handshake, because another node may have taken this one's place. */
   forget(): void {
     this.clusterId = undefined;
-    this.ignoresClusterId = false;
   }
 }
 

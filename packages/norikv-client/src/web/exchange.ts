@@ -1,4 +1,4 @@
-import { CLUSTER_ID_ANY, CLUSTER_ID_HEADER, frameMessage, QUORUM_HEADER } from 'norikv-protocol';
+import { CLUSTER_ID_ANY, CLUSTER_ID_HEADER, frameMessage, QUORUM_HEADER, REVISION_HEADER } from 'norikv-protocol';
 import type { CallContext } from './call-context.js';
 import type { Endpoint } from './endpoints.js';
 import { type Failure, noResponse, readFirstMessage, readResponse } from './response.js';
@@ -9,6 +9,8 @@ export interface Reply {
   readonly result: Uint8Array | Failure;
   /** The node's cluster, if the response names it. */
   readonly clusterId?: string | undefined;
+  /** The response names a protocol revision, which no node before 0.7.0 does. */
+  readonly hasRevision?: boolean;
 }
 
 /** What an exchange needs from its call. */
@@ -33,14 +35,6 @@ const DISCARDS_MAX = 8;
 const HELD_MS = 1_000;
 /** For this long after a health check, its node is no alternative to a new connection. */
 const UNUSABLE_MS = 2_000;
-
-/** An older node responds to these with a plain 404. The handshake has shown that the endpoint is a node. */
-const NEWER_METHODS = /Kv\/(Txn|Watch)$/;
-
-const tooOld = (url: string, path: string): Failure => {
-  const message = `${url} does not serve ${path}, so nothing was done. Upgrade all nodes, and let any proxy pass it`;
-  return { code: 'UNIMPLEMENTED', message, isRefusal: true, isFinal: true };
-};
 
 /** Sends the HTTP requests of one attempt, and records their effect on the endpoints. No method rejects. */
 export class Exchange {
@@ -77,7 +71,7 @@ export class Exchange {
     this.#aborter.abort();
   }
 
-  /** Calls a method of `Kv`. A node of another cluster refuses it, unless the node ignores the header. */
+  /** Calls a method of `Kv`. A node of another cluster refuses it. */
   kv(endpoint: Endpoint, method: string, body: Uint8Array<ArrayBuffer>, traceparent = ''): Promise<Reply> {
     endpoint.attemptsMax = Math.max(endpoint.attemptsMax, endpoint.attempts);
     const headers = {
@@ -207,9 +201,9 @@ export class Exchange {
       if (response.headers.has(QUORUM_HEADER)) endpoint.noQuorumMs = endpoint.heardMs;
       this.context.endpoints.hasResponded = true;
       const result = await (read ?? readResponse)(url, response, onProgress);
-      if (response.status === 404 && NEWER_METHODS.test(path)) return { result: tooOld(url, path) };
       if (!(result instanceof Uint8Array) && result.isUnreachable) endpoint.forget();
-      return { result, clusterId: response.headers.get(CLUSTER_ID_HEADER) ?? undefined };
+      const clusterId = response.headers.get(CLUSTER_ID_HEADER) ?? undefined;
+      return { result, clusterId, hasRevision: response.headers.has(REVISION_HEADER) };
     } catch (error) {
       const result = noResponse(url, error, endpoint.isReached);
       // Neither an abort nor a health check that a proxy blocks means that the endpoint is unreachable.

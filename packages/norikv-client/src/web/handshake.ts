@@ -1,5 +1,6 @@
 import { LIMITS } from 'norikv-protocol';
 import { toConsistency } from '../common/checks.js';
+import { oldNodeProblem } from '../common/node-version.js';
 import type { Endpoint } from './endpoints.js';
 import type { Exchange, Reply } from './exchange.js';
 import { getRequest, responses } from './messages.js';
@@ -8,8 +9,6 @@ import type { Failure } from './response.js';
 
 /** How long the first operation waits for the other endpoints after its own has responded. */
 const SURVEY_WAIT_MS = 250;
-/** `fetch` hides reconnects. A node that ignores the header is asked for its ID again after this much silence. */
-const ID_IDLE_MS = 1_000;
 /** Ends `WatchCluster`, because a buffering proxy may hold back the view until then. It grows with each attempt. */
 const WATCH_MS = 100;
 
@@ -23,10 +22,10 @@ const probeFor = (key: Uint8Array): Uint8Array<ArrayBuffer> => {
   return getRequest(longer, toConsistency('stale'), 0);
 };
 
-/** Whether a response without the header shows that the node ignores it. Any node omits it for these two errors. */
-const isServed = (result: Uint8Array | Failure): boolean =>
-  result instanceof Uint8Array ||
-  (result.isFromNode === true && result.code !== 'UNAUTHENTICATED' && result.code !== 'UNAVAILABLE');
+const mismatch = ({ url }: Endpoint, what: string): Failure => ({
+  code: 'CLUSTER_MISMATCH',
+  message: `${url} ${what}`,
+});
 
 /**
  * Makes sure that one attempt deals with the client's own cluster.
@@ -34,8 +33,9 @@ const isServed = (result: Uint8Array | Failure): boolean =>
  * - A node checks the ID in each request and names its own in the response, so a read needs no extra request.
  * - A write first needs one response from the endpoint, and sends a probe if there has been none. A failed `fetch` does
  *   not reveal whether it was sent, so a blocked origin would otherwise look like an unknown outcome.
- * - So do transactions and watches, to distinguish an older node's 404 from that of an unrelated server.
- * - An older node ignores the header. Its ID comes from `WatchCluster`, before a write is sent or a result is used.
+ * - So do transactions and watches.
+ * - If a response names no revision, the node may be older than 0.7.0. `WatchCluster` shows that once per endpoint,
+ *   before a write is sent or a result is used.
  * - A client without an ID probes all endpoints first, so that a mixed list fails instead of splitting the data.
  */
 export class Handshake {
@@ -54,8 +54,6 @@ export class Handshake {
   async prepare(key: Uint8Array, needsProbe: boolean): Promise<Failure | undefined> {
     const { endpoint, context } = this.#exchange;
     const { cluster, endpoints } = context;
-    const isIdle = performance.now() - endpoint.heardMs > ID_IDLE_MS;
-    if (endpoint.ignoresClusterId && isIdle) endpoint.clusterId = undefined;
     const needsSurvey = cluster.id === undefined && endpoints.all.length > 1;
     if (!needsProbe && !needsSurvey) return undefined;
     return this.#limiter.unless(
@@ -80,33 +78,37 @@ export class Handshake {
   }
 
   async #probe(endpoint: Endpoint, key: Uint8Array): Promise<string | Failure> {
-    if (endpoint.ignoresClusterId) return this.#watch(endpoint);
     return this.#clusterOf(endpoint, await this.#exchange.kv(endpoint, 'Get', probeFor(key)));
   }
 
-  async #clusterOf(endpoint: Endpoint, { result, clusterId }: Reply): Promise<string | Failure> {
-    if (clusterId !== undefined) {
-      endpoint.ignoresClusterId = false;
-      endpoint.clusterId = clusterId;
-      return clusterId;
+  async #clusterOf(endpoint: Endpoint, { result, clusterId, hasRevision }: Reply): Promise<string | Failure> {
+    if (clusterId === undefined) {
+      if (!(result instanceof Uint8Array)) return result;
+      return mismatch(
+        endpoint,
+        'hides its cluster ID. Let any proxy pass norikv-cluster-id. Upgrade the nodes first if they are older than 0.7.0',
+      );
     }
-    if (!isServed(result)) return result as Failure;
-    if (!endpoint.ignoresClusterId) endpoint.clusterId = undefined;
-    endpoint.ignoresClusterId = true;
-    const isKnown = (): boolean => endpoint.clusterId !== undefined;
-    const id = await this.#limiter.unless(isKnown, `watch ${endpoint.url}`, () => this.#watch(endpoint));
-    return id ?? endpoint.clusterId ?? this.#watch(endpoint);
+    const isAccepted = (): boolean => hasRevision === true || endpoint.clusterId !== undefined;
+    const refusal = isAccepted()
+      ? undefined
+      : await this.#limiter.unless(isAccepted, `watch ${endpoint.url}`, () => this.#checkRelease(endpoint, clusterId));
+    if (refusal === undefined) endpoint.clusterId = clusterId;
+    return refusal ?? clusterId;
   }
 
-  async #watch(endpoint: Endpoint): Promise<string | Failure> {
+  async #checkRelease(endpoint: Endpoint, clusterId: string): Promise<Failure | undefined> {
     const { result } = await this.#exchange.firstView(endpoint, WATCH_MS * this.#attempt);
-    let id: string | undefined;
-    if (result instanceof Uint8Array) id = responses.clusterId(result);
-    // A proxy that passes only the methods of `Kv` refuses this one.
-    else if (result.isRefusal) id = '';
-    else return result;
-    endpoint.clusterId = id;
-    return id ?? { code: 'UNAVAILABLE', message: `${endpoint.url} has not reported its cluster` };
+    if (!(result instanceof Uint8Array)) {
+      return result.isRefusal ? mismatch(endpoint, 'hides its version. Let the proxy pass Meta/WatchCluster') : result;
+    }
+    const releases = responses.releases(result);
+    if (releases === undefined) return { code: 'UNAVAILABLE', message: `${endpoint.url} has not reported its cluster` };
+    const problem = oldNodeProblem(releases);
+    if (problem !== undefined) return mismatch(endpoint, problem);
+    // The calls that wait for this one test it.
+    endpoint.clusterId = clusterId;
+    return undefined;
   }
 
   async #awaitBriefly(survey: Promise<unknown>): Promise<void> {

@@ -1,6 +1,7 @@
 // Hand-written codecs for the messages of norikv/v1/kv.proto and norikv/v1/types.proto. With protobuf-es the bundle
 // would be several times larger. A property test compares the two.
-import { encodeScanRequest, FieldReader, LIMITS, ScanResponseDecoder } from 'norikv-protocol';
+import { encodeScanRequest, FieldReader, ScanResponseDecoder } from 'norikv-protocol';
+import type { Releases } from '../common/node-version.js';
 import type { ScanPage, ScanRange } from '../common/scan-pages.js';
 import type { DeleteResult, GetResult, Version } from '../common/types.js';
 import { toEntry } from '../common/values.js';
@@ -168,22 +169,33 @@ class ResponseReader extends FieldReader {
     return this.#scanDecoder.decode(message) as ScanPage;
   }
 
-  /** Returns the cluster ID of a `WatchClusterResponse` in hex, or undefined if it has none or is malformed. */
-  clusterId(message: Uint8Array): string | undefined {
+  /** Decodes a `WatchClusterResponse`. Returns undefined if it is malformed, or has no view with a node. */
+  releases(message: Uint8Array): Releases | undefined {
     try {
-      const id = this.#firstField(this.#firstField(message));
-      if (id.length !== LIMITS.clusterIdBytes) return undefined;
-      return Array.from(id, (byte) => byte.toString(16).padStart(2, '0')).join('');
+      const view = this.#fields(message, 1)[0]!;
+      const text = (node: Uint8Array, field: number): string => new TextDecoder().decode(this.#fields(node, field)[0]);
+      const nodes = this.#fields(view, 6).map((node) => ({
+        nodeId: text(node, 1),
+        state: this.#number(node, 2),
+        version: text(node, 3),
+      }));
+      return nodes.length > 0 ? { protocolRevision: this.#number(view, 12), nodes } : undefined;
     } catch {
       return undefined;
     }
   }
 
-  #firstField(message: Uint8Array): Uint8Array {
-    let found = NO_BYTES as Uint8Array;
+  #fields(message: Uint8Array, wanted: number): Uint8Array[] {
+    const found: Uint8Array[] = [];
+    this.#each(message, (field, wire) => field === wanted && found.push(this.bytes(wire)) > 0);
+    return found;
+  }
+
+  #number(message: Uint8Array, wanted: number): number {
+    let found = 0;
     this.#each(message, (field, wire) => {
-      if (field === 1) found = this.bytes(wire);
-      return field === 1;
+      if (field === wanted) found = this.integer(wire);
+      return field === wanted;
     });
     return found;
   }

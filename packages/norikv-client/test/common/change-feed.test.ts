@@ -44,12 +44,9 @@ test('requests the initial state again if it was incomplete', async () => {
   expect(client.streams[1]!.request).toMatchObject({ initial: true, cursor: '' });
 });
 
-test('delivers expiries, and nothing from a stream that does not confirm them', async () => {
-  const { client, batches, ended } = consume({ expiries: true });
+test('delivers expiries', async () => {
+  const { client, batches } = consume({ expiries: true });
   await client.send({ changes: [change('expire', 'a', 5)], expiries: true });
-  await client.fail('UNAVAILABLE');
-  await client.send({ changes: [change('put', 'b')], expiries: false });
-  expect(await ended).toMatchObject({ code: 'UNIMPLEMENTED' });
   expect(batches.flatMap(({ changes }) => changes)).toStrictEqual([
     { kind: 'expire', key: utf8('a'), version: VERSION, expiresAtMs: 5 },
   ]);

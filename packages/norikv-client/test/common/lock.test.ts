@@ -12,7 +12,6 @@ const COMMITTED: TxnResult = {
 };
 const REJECTED: TxnResult = { ok: false, reason: 'check', index: 0, current: VERSION };
 const queued = (ticket: number): TxnResult => ({ ...REJECTED, ticket });
-const HELD = { value: utf8(''), version: VERSION };
 
 const lock = (client: ScriptedClient, options: LockOptions = {}) =>
   new LockAcquisition(client, 'k', { ttlMs: TTL_MS }).lock(options);
@@ -90,44 +89,6 @@ test('a claim that succeeds after the wait was cancelled is released', async () 
   expect([writesOf(client), client.clock.pending]).toEqual([['put', 'delete'], 0]);
 });
 
-test('a waiter outlasts outages and COMPACTED, and claims when the key is gone', async () => {
-  const { client, waiting } = wait();
-  client.get.mockResolvedValue(HELD);
-  await client.advance(30_000);
-  await client.send({ changes: [change('put', 'k')], reset: true });
-  await client.fail('COMPACTED');
-  expect(writesOf(client)).toEqual(['put']);
-  client.txn.mockRejectedValueOnce(new NoriError('OUTCOME_UNKNOWN', 'lost'));
-  await client.send({ reset: true });
-  await client.advance(100);
-  await (await waiting).release();
-  expect(writesOf(client)).toEqual(['put', 'put', 'put']);
-  expect([client.streams.at(-1)!.isClosed, client.clock.pending]).toEqual([true, 0]);
-});
-
-test.each([
-  ['right', 500, 500],
-  ['ahead', -1e9, 100],
-  ['behind', 1e12, TTL_MS],
-])('a waiter whose clock is %s confirms the expiry with a get', async (_, hintMs, delayMs) => {
-  const { client, waiting } = wait();
-  const acquired = vi.fn();
-  void waiting.then(acquired);
-  client.get.mockResolvedValue(undefined);
-  await client.send({ changes: [change('put', 'k', client.clock.now() + hintMs)], reset: true });
-  await client.advance(delayMs - 1);
-  expect(client.get).not.toHaveBeenCalled();
-  await client.advance(1);
-  expect(acquired).toHaveBeenCalled();
-});
-
-test('a permanent error of the watch fails the wait', async () => {
-  const { client, waiting } = wait();
-  const failed = expect(waiting).rejects.toMatchObject({ code: 'PERMISSION_DENIED' });
-  await client.fail('PERMISSION_DENIED');
-  await failed;
-});
-
 test.each(['pausedMs', 'suspendedMs'] as const)(
   'a saved signal is right before any timer has run: %s',
   async (clock) => {
@@ -187,14 +148,14 @@ test('a holder whose watch is refused checks its token instead', async () => {
 
 const locksOf = ({ txn }: ScriptedClient) => txn.mock.calls.map(([{ lock }]) => lock!);
 
-test('a waiter moves from its watch to a queue, and keeps its ticket through failures', async () => {
+test('a waiter pauses without a ticket, and keeps a ticket through failures', async () => {
   const { client, waiting } = wait();
   client.txn.mockResolvedValueOnce(queued(7));
   for (const code of ['OUTCOME_UNKNOWN', 'UNAUTHENTICATED', 'CLUSTER_MISMATCH'] as const) {
     client.txn.mockRejectedValueOnce(new NoriError(code, 'scripted'));
   }
-  await client.send({ changes: [change('delete', 'k'), change('put', 'k')], reset: true });
-  expect(client.streams[0]!.isClosed).toBe(true);
+  await client.advance(249);
+  expect(writesOf(client)).toEqual(['put']);
   await client.advance(400);
   await waiting;
   const { waiter } = locksOf(client)[0]!;

@@ -530,7 +530,7 @@ describe('a snapshot', () => {
     ]);
   });
 
-  test('of a hash tag is opened by the first page, or by a request of its own on an older node', async () => {
+  test('of a hash tag is opened by the first page', async () => {
     const { db, page, txn, sent, settled } = start();
     const [options, snapshotPrefix] = [{ prefix: '{t}', snapshot: true }, utf8('{t}')];
     const last = { entries: [], count: 1, nextToken: utf8(''), covered };
@@ -538,17 +538,11 @@ describe('a snapshot', () => {
     expect([await db.count(options), sent()]).toEqual([1, []]);
     page.mockResolvedValueOnce({ ...last, nextToken: utf8('next'), view });
     expect(await settled(db.count(options))).toBe(4);
-    page.mockResolvedValueOnce({ ...last, covered: undefined });
-    expect(await db.count(options)).toBe(6);
-    expect(sent()).toMatchObject([
-      { closeView: true, view },
-      { openView: 'snapshot', implicit: true, snapshotPrefix },
-      { closeView: true },
-    ]);
+    expect(sent()).toMatchObject([{ closeView: true, view }]);
     expect(txn.mock.calls.map(([, key]) => [...key])).toEqual(sent().map(() => [...snapshotPrefix]));
   });
 
-  test('refuses reads outside its prefix, which an older node would serve', async () => {
+  test('refuses reads outside its prefix', async () => {
     const { db } = start();
     const snapshot = await db.snapshot({ prefix: 'a' });
     await Promise.all([snapshot.get('a'), snapshot.count({ prefix: 'ab' }), snapshot.count({ gt: 'a1', lt: 'a2' })]);

@@ -125,7 +125,7 @@ test.each([
   ['lease reads', [LEADER, FOLLOWER, FOLLOWER], 384, {}, [384, 0, 0]],
   ['a lagging replica', [LEADER, UNSPECIFIED, FOLLOWER], 384, STALE, [192, 0, 192]],
   ['several leaders', [FOLLOWER, FOLLOWER, PARTIAL_FOLLOWER], 384, STALE, [128, 128, 128]],
-  ['older nodes', [], 384, STALE, [384, 0, 0]],
+  ['nodes without a role', [], 384, STALE, [384, 0, 0]],
 ])('the shares of the replicas with %s', async (_name, roles, count, options, shares) => {
   const { burst } = await withRoles(roles);
   expect(await burst(count, options)).toEqual(shares);

@@ -164,7 +164,6 @@ test('operations that a responsive node holds are forwarded by another, within t
 
 test('a transaction that may be queued behind conflicting ones stays on its node for half of its timeout', async () => {
   const [leader, ...others] = await cluster();
-  for (const node of [leader, ...others]) node.publish({ protocolRevision: 1 });
   const client = await connect([leader, ...others]);
   leader.onRows = () => {};
   for (const node of others) node.onRow = () => errorDetail('PERMISSION_DENIED');

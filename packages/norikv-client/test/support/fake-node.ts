@@ -73,7 +73,6 @@ export interface PipelineCall {
 export interface ViewInit {
   readonly clusterId: Uint8Array;
   readonly epoch: bigint;
-  readonly protocolRevision?: number;
   readonly shardCount: number;
   readonly replicationFactor: number;
   readonly keyHash: string;
@@ -143,7 +142,7 @@ export class FakeNode {
     shardCount: 16,
     replicationFactor: 1,
     keyHash: KEY_HASH_NAME,
-    nodes: [{ nodeId: 'n1', state: 1, version: '0.1.0' }],
+    nodes: [{ nodeId: 'n1', state: 1, version: '0.7.0' }],
   };
 
   static async start(

@@ -15,6 +15,7 @@ import {
   GetResponseSchema,
   PutRequestSchema,
   PutResponseSchema,
+  REVISION_HEADER,
   ScanRequestSchema,
   ScanResponseSchema,
   WatchClusterResponseSchema,
@@ -57,8 +58,8 @@ export const silence = ({ signal }: WebRequest): Promise<Response> =>
 export const CLUSTER_ID = '0123456789ab0000fedcba9876543210';
 
 /** The first view of a `WatchCluster` stream that stays open, in chunks of three bytes. */
-const firstView = (clusterId: string): Response => {
-  const view = { clusterId: Buffer.from(clusterId, 'hex'), epoch: 1n };
+const firstView = (version: string | undefined): Response => {
+  const view = { epoch: 1n, protocolRevision: 3, nodes: [{ nodeId: 'n1', state: 1, version }] };
   const bytes = frameMessage(toBinary(WatchClusterResponseSchema, create(WatchClusterResponseSchema, { view })));
   const start = (stream: ReadableStreamDefaultController<Uint8Array>) => {
     for (let at = 0; at < bytes.length; at += 3) stream.enqueue(bytes.subarray(at, at + 3));
@@ -69,8 +70,8 @@ const firstView = (clusterId: string): Response => {
 export class FakeWeb {
   /** By URL; `CLUSTER_ID` for any other. All clusters share the data. */
   readonly clusterIds = new Map<string, string>();
-  /** True: the nodes ignore the cluster ID header, as older ones do. */
-  ignoresClusterId = false;
+  /** Set: the nodes run this release, of protocol revision 3. */
+  release: string | undefined;
   readonly requests: WebRequest[] = [];
   readonly #data = new Map<string, { value: Uint8Array; index: number }>();
   readonly #outcomes = new Map<string, () => Response>();
@@ -100,9 +101,9 @@ export class FakeWeb {
     try {
       await undefined;
       const clusterId = this.clusterIds.get(url!) ?? CLUSTER_ID;
-      const named = this.ignoresClusterId ? undefined : headers[CLUSTER_ID_HEADER];
+      const named = headers[CLUSTER_ID_HEADER];
       const serve = () => {
-        if (method === 'WatchCluster') return firstView(clusterId);
+        if (method === 'WatchCluster') return firstView(this.release);
         if (method === 'Check') return new Response(new Uint8Array([8, 1]), { headers: PROTO });
         if (![undefined, CLUSTER_ID_ANY, clusterId].includes(named)) return refusal('UNAVAILABLE');
         return this.#once(request, () => this.#serve(method!, body));
@@ -110,6 +111,7 @@ export class FakeWeb {
       const response = (await this.on?.(request, serve)) ?? serve();
       const isFromNode = /^application/.test(response.headers.get('content-type') ?? '') && response.status !== 401;
       if (named !== undefined && isFromNode) response.headers.set(CLUSTER_ID_HEADER, clusterId);
+      if (named !== undefined && isFromNode && this.release === undefined) response.headers.set(REVISION_HEADER, '4');
       return response;
     } finally {
       this.running--;

@@ -78,7 +78,6 @@ export class ScriptedClient implements RecipeClient {
   /** Set while only nodes of another cluster respond. */
   mismatch: NoriError | undefined;
   readonly streams: ScriptedStream[] = [];
-  readonly get = vi.fn<RecipeClient['get']>();
   readonly delete = vi.fn<RecipeClient['delete']>(async () => ({ deleted: true, version: VERSION }));
   readonly txn = vi.fn<LockTransport['send']>();
   readonly locks = new LockSession({

@@ -1,4 +1,4 @@
-// The web client keeps to one cluster, with nodes that check the cluster ID header and with older ones.
+// The web client keeps to one cluster, and refuses nodes before 0.7.0.
 import { CLUSTER_ID_HEADER, successorClusterId } from 'norikv-protocol';
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import { NoriClient, type NoriClientOptions } from '../../src/web.js';
@@ -28,11 +28,11 @@ afterEach(() => {
 });
 
 describe.each([
-  ['current', false],
-  ['older', true],
-])('with %s nodes', (_age, ignoresClusterId) => {
+  ['current', undefined],
+  ['0.7.0', '0.7.0'],
+])('with %s nodes', (_age, release) => {
   beforeEach(() => {
-    web.ignoresClusterId = ignoresClusterId;
+    web.release = release;
   });
 
   test('endpoints of two clusters fail every operation until one cluster is left', async () => {
@@ -107,7 +107,7 @@ describe.each([
   test('calls that start together share the handshake', async () => {
     const db = await connect({ endpoints: [A, B] });
     await db.getMany(Array.from({ length: 20 }, (_, i) => `key ${i}`));
-    expect(web.requests).toHaveLength(20 + (ignoresClusterId ? 4 : 2));
+    expect(web.requests).toHaveLength(20 + (release ? 4 : 2));
   });
 });
 
@@ -129,25 +129,36 @@ test('a foreign node that refuses the token is skipped', async () => {
   expect(writtenTo()).toEqual([B]);
 });
 
-test('a proxy that hides the ID is accepted unless the ID is configured', async () => {
-  web.ignoresClusterId = true;
-  web.on = ({ method }) => (method === 'WatchCluster' ? new Response('', { status: 404 }) : undefined);
-  await (await connect()).put('a', '1');
-  expect(await timed((await connect({ clusterId: CLUSTER_ID })).put('a', '1'))).toMatchObject({
-    code: 'CLUSTER_MISMATCH',
-    message: expect.stringMatching(/hides its cluster ID/),
-  });
-  expect(writtenTo()).toEqual([A]);
+test.each([
+  ['runs 0.6.0', '0.6.0', undefined, /n1 runs 0.6.0.*Upgrade the nodes first/],
+  ['hides its version', '0.7.0', 'WatchCluster', /pass Meta\/WatchCluster/],
+])('a node that %s gets no write, and gives no result', async (_what, release, blocked, text) => {
+  web.release = release;
+  web.on = ({ method }) => (method === blocked ? new Response('', { status: 404 }) : undefined);
+  const db = await connect();
+  for (const operation of [() => db.put('a', '1'), () => db.get('a'), () => db.count()]) {
+    expect(await timed(operation())).toMatchObject({ code: 'CLUSTER_MISMATCH', message: expect.stringMatching(text) });
+  }
+  expect(writtenTo()).toEqual([]);
+});
+
+test('a node of 0.7.0 is asked for its version once', async () => {
+  web.release = '0.7.0';
+  const db = await connect();
+  await db.get('a');
+  await vi.advanceTimersByTimeAsync(5_000);
+  await db.put('a', '1');
+  expect(web.methods).toEqual(['Get', 'WatchCluster', 'Put']);
 });
 
 test.each([
   ['no message', []],
   ['a truncated view', [0, 0, 0, 0, 9, 10]],
   ['a malformed view', [0, 0, 0, 0, 2, 10, 9]],
-  ['a view without an ID', [0, 0, 0, 0, 2, 10, 0]],
+  ['a view without a node', [0, 0, 0, 0, 2, 10, 0]],
   ['the end of the stream', [2, 0, 0, 0, 2, 123, 125]],
-])('an older node that responds with %s gets no write', async (_what, body) => {
-  web.ignoresClusterId = true;
+])('a node of 0.7.0 that responds with %s gets no write', async (_what, body) => {
+  web.release = '0.7.0';
   const init = { headers: { 'content-type': 'application/connect+proto' } };
   web.on = ({ method }) => (method === 'WatchCluster' ? new Response(new Uint8Array(body), init) : undefined);
   const failed = await timed((await connect({ timeoutMs: 100 })).put('a', '1'));

@@ -238,6 +238,8 @@ describe('QUORUM_UNAVAILABLE', () => {
       }
     };
     const db = await start({ endpoints: [A], fetch: pooled });
+    // Frees the first connections, so that the pool has no more than the client closes at once.
+    await vi.advanceTimersByTimeAsync(10);
     await timed(Promise.all(Array.from({ length: 8 }, () => db.get('a'))));
     await vi.advanceTimersByTimeAsync(10);
     for (const [at, connection] of pool.entries()) connection.isIsolated = at !== healthy;
@@ -289,7 +291,12 @@ describe('with all nodes down', () => {
   test('a refused connection on Node.js shows that a write was not sent', async () => {
     // `fetch` needs real timers. The clocks stand still, so the client finds nothing overdue.
     vi.useRealTimers().useFakeTimers({ toFake: ['Date', 'performance'] });
-    const headers = { 'content-type': 'application/proto', 'norikv-cluster-id': CLUSTER_ID, connection: 'close' };
+    const headers = {
+      'content-type': 'application/proto',
+      'norikv-cluster-id': CLUSTER_ID,
+      'norikv-revision': 4,
+      connection: 'close',
+    };
     const server = createServer((_, response) => response.writeHead(200, headers).end()).listen(0, '127.0.0.1');
     await once(server, 'listening');
     const db = await NoriClient.connect({ endpoints: `127.0.0.1:${(server.address() as AddressInfo).port}` });

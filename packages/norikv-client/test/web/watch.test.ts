@@ -62,13 +62,6 @@ test('resumes on another endpoint after a response that was cut off', async () =
   expect(requests[1]!.url).not.toBe(requests[0]!.url);
 });
 
-test('the plain 404 of an older node is UNIMPLEMENTED', async () => {
-  const db = await connect(() => new Response('Not found', { status: 404 }));
-  for (const call of [() => db.txn({ reads: ['a'] }), () => db.lock('a'), () => db.watch({ key: 'a' }).next()]) {
-    await expect(call()).rejects.toMatchObject({ code: 'UNIMPLEMENTED' });
-  }
-});
-
 test('starts although every first response takes most of the timeout', async () => {
   vi.useFakeTimers();
   onTestFinished(() => void vi.useRealTimers());

@@ -6,7 +6,7 @@ import type { HostPolicy } from './host-policy.js';
 /** The response headers that scripts may read, besides the safelisted ones. */
 const EXPOSED =
   'norikv-version, etag, link, retry-after, www-authenticate, norikv-cluster-id, norikv-expires-at-ms, ' +
-  'grpc-status, grpc-message, grpc-status-details-bin, allow, content-encoding, norikv-quorum';
+  'grpc-status, grpc-message, grpc-status-details-bin, allow, content-encoding, norikv-quorum, norikv-revision';
 /** How long a browser may cache a preflight. Chromium allows no more. */
 const MAX_AGE_S = 7200;
 

@@ -25,8 +25,10 @@ import {
   CLUSTER_ID_HEADER,
   Health,
   Kv,
+  LATEST_REVISION,
   LIMITS,
   Meta,
+  REVISION_HEADER,
   ServerReflection,
   ServerReflectionV1Alpha,
   Users,
@@ -272,7 +274,10 @@ export const createRpcHandler = (context: RpcContext): RpcHandler => {
     if (!(authentication instanceof Refusal)) account.holdFor(authentication?.holder);
     const isKvCall = handler.service === Kv && authentication !== undefined && !(authentication instanceof Refusal);
     const check = isKvCall ? checkCluster(request.headers, authentication) : undefined;
-    if (check?.clusterId) response.setHeader(CLUSTER_ID_HEADER, check.clusterId);
+    if (check?.clusterId) {
+      response.setHeader(CLUSTER_ID_HEADER, check.clusterId);
+      response.setHeader(REVISION_HEADER, LATEST_REVISION);
+    }
     const verdict =
       check?.error ??
       (isKvCall ? overload?.() : undefined) ??

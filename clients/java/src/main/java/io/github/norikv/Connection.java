@@ -6,6 +6,7 @@ import io.github.norikv.v1.ClusterView;
 import io.github.norikv.v1.KvGrpc;
 import io.github.norikv.v1.MetaGrpc;
 import io.github.norikv.v1.NodeRole;
+import io.github.norikv.v1.NodeState;
 import io.github.norikv.v1.OperationFrame;
 import io.github.norikv.v1.ResultFrame;
 import io.github.norikv.v1.WatchClusterRequest;
@@ -67,7 +68,6 @@ final class Connection {
   private boolean isCandidate;
   // From the first view.
   private String clusterIdHex = "";
-  private int protocolRevision;
   /** The latest view of the client's own cluster. */
   private ClusterView view = ClusterView.getDefaultInstance();
 
@@ -135,14 +135,6 @@ final class Connection {
     return isReady() && health.state() == Health.State.HEALTHY;
   }
 
-  boolean hasTxnAndWatch() {
-    return protocolRevision != 0;
-  }
-
-  boolean hasKeepTtl() {
-    return protocolRevision >= 2;
-  }
-
   /** The headers of a {@code Kv} call to this node. */
   Metadata headers(@Nullable String callToken) {
     Metadata headers = Security.headers(callToken);
@@ -156,7 +148,6 @@ final class Connection {
 
   /** @param isSearching whether watches, or operations on other nodes, need to know if this one is ready */
   void tick(boolean isSearching) {
-    if (isCandidate) node.replacer.tick();
     if (state == State.REPLACED && !pipeline.isAwaited()) {
       close(new NoriException(Code.UNAVAILABLE, "a new connection has replaced it", null));
     } else if (state != State.HANDSHAKE && state != State.CLOSED) {
@@ -236,11 +227,19 @@ final class Connection {
     }
 
     private void openStreamIfAccepted(ClusterView first) {
+      // A member before 0.7.0 would ignore options. No node of revision 4 serves beside one.
+      for (var member : first.getNodesList()) {
+        boolean isOld = first.getProtocolRevision() < 4 && member.getVersion().matches("0\\.[0-6]\\..*");
+        if (isOld && member.getState() == NodeState.NODE_STATE_ALIVE) {
+          close(new NoriException(Code.CLUSTER_MISMATCH, member.getNodeId() + " runs " + member.getVersion()
+              + "; this client needs 0.7.0 or later. Upgrade the nodes first", null));
+          return;
+        }
+      }
       var id = ClusterId.of(first.getClusterId());
       if (!dispatcher.nodes.accept(Connection.this, id)) return;
       clusterId = first.getClusterId();
       clusterIdHex = id.hex();
-      protocolRevision = first.getProtocolRevision();
       Metadata headers = headers(token);
       headers.put(QUORUM_NOTICES, "1");
       headers.put(ROLE_NOTICES, "1");
@@ -269,7 +268,7 @@ final class Connection {
     @Override
     public void onHeaders(Metadata headers) {
       if (state != State.HANDSHAKE) return;
-      // gRPC reconnects by itself, and an older node ignores the cluster ID header.
+      // gRPC reconnects by itself, so the stream may lead to another node than the views.
       var socket = Grpc.TRANSPORT_ATTR_LOCAL_ADDR;
       if (!Objects.equals(watch.getAttributes().get(socket), stream.getAttributes().get(socket))) {
         close(new NoriException(Code.UNAVAILABLE, "the connection was replaced during the handshake", null));
@@ -277,7 +276,7 @@ final class Connection {
       }
       health.measured(health.now() - streamStartedAt);
       if (isCandidate) {
-        node.replacer.offer(Connection.this, headers.get(IS_READY));
+        node.replacer.offer(Connection.this, !"false".equals(headers.get(IS_READY)));
         return;
       }
       state = State.READY;

@@ -79,8 +79,7 @@ public final class Entry {
 
   /**
    * {@return when the key expires, on the cluster's clock} Empty if it does not expire, and also if the expiry was not
-   * read: in a scan without {@link Scan#withExpiry}, in an update, in a transaction's plain get, and from an older
-   * node.
+   * read: in a scan without {@link Scan#withExpiry}, in an update, and in a transaction's plain get.
    */
   public Optional<Instant> expiresAt() {
     return Bytes.expiry(expiresAtMs);

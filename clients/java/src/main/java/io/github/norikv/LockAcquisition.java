@@ -17,7 +17,7 @@ import org.jspecify.annotations.Nullable;
  * <ol>
  * <li>Claim the key. If that succeeds after more than a third of the TTL, renew before returning.
  * <li>After a rejection with a ticket, poll: the leader holds each further claim until it is this waiter's turn.
- * <li>After one without a ticket, claim again when {@link LockVacancy} says so.
+ * <li>After one without a ticket, pause. A cluster of 0.7.0 that is held at a low feature level has no queues.
  * <li>To give up, leave the queue. The claim in flight continues, so that a lock that it acquires can be released.
  * </ol>
  *
@@ -46,9 +46,6 @@ final class LockAcquisition<R> {
   private LockPolls.@Nullable Place place;
   /** Waits, without polling, behind other waiters of this client. */
   private boolean isParked;
-  private @Nullable LockVacancy vacancy;
-  /** The key has been vacant since the last claim began. */
-  private boolean wasVacant;
   private Timer.Task deadline = Timer.Task.NONE;
   private Timer.Task pause = Timer.Task.NONE;
   private @Nullable NoriException lastFailure;
@@ -130,7 +127,6 @@ final class LockAcquisition<R> {
     pause.cancel();
     isParked = place != null && !polls.isInFront(place);
     if (isParked) return;
-    wasVacant = false;
     boolean isLongPoll = ticket != 0 && polls.tryOpen(calls.request().value);
     boolean isShortPoll = ticket != 0 && !isLongPoll;
     Timer.Moment sentAt = timer.moment();
@@ -190,7 +186,7 @@ final class LockAcquisition<R> {
     if (lastFailure == null || lastFailure.code() != Code.CLUSTER_MISMATCH) mismatchSince = timer.now();
     lastFailure = failure;
     Code code = failure.code();
-    boolean isSurvivable = RetryPolicy.isTransient(code) || code == Code.OUTCOME_UNKNOWN || code == Code.COMPACTED
+    boolean isSurvivable = RetryPolicy.isTransient(code) || code == Code.OUTCOME_UNKNOWN
         || code == Code.CLUSTER_MISMATCH && ticket != 0 && timer.now() - mismatchSince < WatchStream.CLUSTER_GONE_MAX;
     if (whenHeld != null || !isSurvivable) fail(failure);
   }
@@ -206,15 +202,11 @@ final class LockAcquisition<R> {
       end();
       Callbacks.execute(() -> future.settle(whenHeld, null));
     } else if (ticket != 0) {
-      stopWatching();
       if (place == null) place = polls.join(calls.request().key, ticket, this::unpark);
       if (wasShortPoll) pause = timer.schedule(this::claim, SHORT_POLL_INTERVAL);
       else claim();
-    } else if (wasVacant) {
-      claim();
     } else {
-      if (vacancy == null) vacancy = new LockVacancy(calls, this::onVacant, this::noteFailure);
-      vacancy.await(rejection.current());
+      pause = timer.schedule(this::claim, SHORT_POLL_INTERVAL);
     }
   }
 
@@ -222,19 +214,9 @@ final class LockAcquisition<R> {
     if (isParked) claim();
   }
 
-  private void onVacant() {
-    wasVacant = true;
-    if (requests == 0) claim();
-  }
-
   private void vacatePlace() {
     if (place != null) polls.leave(place);
     place = null;
-  }
-
-  private void stopWatching() {
-    if (vacancy != null) vacancy.close();
-    vacancy = null;
   }
 
   // Ending.
@@ -256,7 +238,6 @@ final class LockAcquisition<R> {
   private void cleanUp() {
     deadline.cancel();
     pause.cancel();
-    stopWatching();
     vacatePlace();
     if (mustLeave) {
       mustLeave = false;

@@ -4,7 +4,6 @@ import com.google.protobuf.ByteString;
 import io.github.norikv.NoriException.Code;
 import io.github.norikv.v1.LockWait;
 import java.time.Duration;
-import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.BiConsumer;
 import org.jspecify.annotations.Nullable;
@@ -16,7 +15,7 @@ import org.jspecify.annotations.Nullable;
  * @param traceparent the span in which the lock was requested
  */
 record LockCalls(Session session, Timer timer, LockRequest request, long timeoutMs, @Nullable String traceparent) {
-  /** The shortest time between two gets, or between two attempts to renew. */
+  /** The shortest time between two attempts to claim or renew. */
   static final long RETRY_INTERVAL = 100 * Time.MS;
   private static final int POLL_MS_MAX = 2_000;
   private static final long PATIENCE_MIN_MS = 5_000;
@@ -59,10 +58,6 @@ record LockCalls(Session session, Timer timer, LockRequest request, long timeout
     boolean isLast = wait.getLeave() || wait.getWaiter().isEmpty();
     long deadline = Time.after(isLast ? patientTimeoutMs() : timeoutMs) + wait.getWaitMs() * Time.MS;
     onLoop(via.startAsync(TxnCodec.claim(txn, wait), deadline, traceparent), then);
-  }
-
-  void get(BiConsumer<Optional<Entry>, @Nullable NoriException> then) {
-    onLoop(session.startAsync(Request.get(request.key, Consistency.LEASE), Time.after(timeoutMs), traceparent), then);
   }
 
   Watch watch() {

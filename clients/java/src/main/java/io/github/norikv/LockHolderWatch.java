@@ -1,18 +1,13 @@
 package io.github.norikv;
 
-import io.github.norikv.NoriException.Code;
 import org.jspecify.annotations.Nullable;
 
 /** Tells the holder of a lock that its key was deleted, was overwritten or has expired. Event loop only. */
 final class LockHolderWatch {
-  /** How long a watch runs without expiry events before it asks for them again. */
-  private static final long UPGRADE_INTERVAL = 10_000 * Time.MS;
-
   private final LockCalls calls;
   private final Version token;
   private final Runnable onGone;
   private @Nullable Watcher watcher;
-  private long upgradeAt;
   private boolean hasSeenKey;
 
   LockHolderWatch(LockCalls calls, Version token, Runnable onGone) {
@@ -22,7 +17,10 @@ final class LockHolderWatch {
   }
 
   void ensureOpen() {
-    if (watcher == null || calls.timer().now() >= upgradeAt) open(true);
+    if (watcher != null) return;
+    hasSeenKey = false;
+    watcher = calls.watch().withInitial().withExpiries().open(calls.timer());
+    read(watcher);
   }
 
   void close() {
@@ -30,22 +28,12 @@ final class LockHolderWatch {
     watcher = null;
   }
 
-  private void open(boolean hasExpiries) {
-    close();
-    hasSeenKey = false;
-    upgradeAt = hasExpiries ? Long.MAX_VALUE : calls.timer().now() + UPGRADE_INTERVAL;
-    Watch watch = calls.watch().withInitial();
-    watcher = (hasExpiries ? watch.withExpiries() : watch).open(calls.timer());
-    read(watcher, hasExpiries);
-  }
-
-  private void read(Watcher source, boolean hasExpiries) {
+  private void read(Watcher source) {
     calls.onLoop(source.nextAsync(), (batch, failure) -> {
       if (source != watcher) return;
-      if (failure != null && hasExpiries && failure.code() == Code.UNIMPLEMENTED) open(false);
-      else if (failure != null) close();
+      if (failure != null) close();
       else if (isGoneAfter(batch)) onGone.run();
-      else read(source, hasExpiries);
+      else read(source);
     });
   }
 

@@ -136,11 +136,6 @@ public final class NoriException extends RuntimeException {
     return new NoriException(Code.CLIENT_CLOSED, "The client was closed", null);
   }
 
-  static NoriException tooOld(Node node, String feature) {
-    return new NoriException(Code.UNIMPLEMENTED,
-        "The node " + node + " is too old for " + feature + ", so the request was not sent. Upgrade all nodes", null);
-  }
-
   /** The error for a rejected transaction. */
   static NoriException rejected(Code code, String message, TxnResult result) {
     TxnFailure failure = result.failure().orElseThrow();

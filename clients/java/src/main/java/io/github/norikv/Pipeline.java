@@ -76,15 +76,6 @@ final class Pipeline {
 
   /** Starts an attempt in the current frame. Returns false if that frame was full, and has been sent instead. */
   boolean add(Operation<?> operation, long now) {
-    if (operation.isTxn && !connection.hasTxnAndWatch()) {
-      // The node would end the stream, which other operations share.
-      operation.dispatcher.abandon(operation, NoriException.tooOld(connection.node, "transactions"));
-      return true;
-    }
-    if (operation.isTxn && !connection.hasKeepTtl() && operation.request.txn().keepsTtl()) {
-      operation.dispatcher.abandon(operation, NoriException.tooOld(connection.node, "keepTtl"));
-      return true;
-    }
     if (frame != null && !frame.hasRoomFor(operation)) {
       flush();
       return false;

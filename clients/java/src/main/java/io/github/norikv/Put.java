@@ -87,7 +87,7 @@ public final class Put implements Write {
 
   /**
    * Keeps the key's expiry instead of removing it. An absent key gets none. It excludes {@link #ttl}, and is not
-   * allowed in a batch: use a {@link Txn}. Fails with {@link NoriException.Code#UNIMPLEMENTED} while a node is too old.
+   * allowed in a batch: use a {@link Txn}.
    *
    * @return a copy that keeps the expiry
    */

@@ -22,16 +22,12 @@ final class Replacer {
   private static final long DELAY_MAX = 8_000 * Time.MS;
   /** The backoff starts over when no candidate has been wanted for this long. */
   private static final long RESET = 5_000 * Time.MS;
-  /** A proxy may send the health check to a frozen node, so a late response counts as ready. */
-  private static final long CHECK_TIMEOUT = 200 * Time.MS;
 
   private final Dispatcher dispatcher;
   private final Node node;
   /** The connection to replace, while a candidate is being opened. */
   private @Nullable Connection old;
   private @Nullable Connection candidate;
-  /** When the candidate's health check times out. */
-  private long checkedBy;
   private int dials;
   private long wantedAt;
   private long firstAt;
@@ -51,7 +47,6 @@ final class Replacer {
     if (node.isWorker || !suspect.isReady() || !isDue(suspect.health)) return;
     cancel();
     old = suspect;
-    checkedBy = Long.MAX_VALUE;
     int dial = dials;
     node.newConnection(connection -> {
       connection.markCandidate();
@@ -75,30 +70,12 @@ final class Replacer {
     return true;
   }
 
-  /**
-   * The stream of a candidate is open. Any node that responds is better than a frozen one.
-   *
-   * @param ready what the node says about itself. An older one says nothing, and needs a health check
-   */
-  void offer(Connection opened, @Nullable String ready) {
-    if (opened != candidate) return;
-    boolean isFrozen = old.health.state() == Health.State.FROZEN;
-    if (isFrozen || ready != null) {
-      decide(opened, isFrozen || ready.equals("true"));
-      return;
-    }
-    checkedBy = opened.health.now() + CHECK_TIMEOUT + 2 * opened.health.roundTrip();
-    opened.health.check(isReady -> decide(opened, isReady));
-  }
-
-  void tick() {
-    if (candidate != null && candidate.health.now() >= checkedBy) decide(candidate, true);
-  }
-
-  private void decide(Connection opened, boolean isReady) {
+  /** The stream of a candidate is open. Any node that responds is better than a frozen one. */
+  void offer(Connection opened, boolean isReady) {
     if (opened != candidate) return;
     Connection replaced = old;
-    if (!isReady || !replaced.isReady() || !replaced.health.isSuspect()) {
+    boolean isBetter = isReady || replaced.health.state() == Health.State.FROZEN;
+    if (!isBetter || !replaced.isReady() || !replaced.health.isSuspect()) {
       cancel();
       return;
     }

@@ -160,8 +160,7 @@ public final class Scan implements Iterable<Entry> {
   }
 
   /**
-   * Also reads each key's {@link Entry#expiresAt}. An older node makes the scan fail with
-   * {@link NoriException.Code#UNIMPLEMENTED}.
+   * Also reads each key's {@link Entry#expiresAt}.
    *
    * @return the modified scan
    */
@@ -236,7 +235,7 @@ public final class Scan implements Iterable<Entry> {
         // The node chooses the page size of an unlimited count.
         if (limit < Long.MAX_VALUE) message.setLimit((int) Math.min(limit - count, PAGE_KEYS));
         ScanResponse page = source.fetch(message.build(), span).get();
-        // An older node sends entries instead of a count.
+        // A transaction with buffered writes returns entries instead of a count.
         count += page.getCount() + page.getEntriesCount();
         if (page.getNextToken().isEmpty()) break;
         message.setToken(page.getNextToken());
@@ -342,10 +341,6 @@ public final class Scan implements Iterable<Entry> {
       if (!hasNext()) throw new NoSuchElementException();
       source.onEntry();
       var entry = page.getEntries(at++);
-      if (request.getWithExpiry() && !entry.hasExpiresAtMs()) {
-        throw new NoriException(NoriException.Code.UNIMPLEMENTED,
-            "A node is too old to return expiries in a scan. Upgrade all nodes, or omit withExpiry()", null);
-      }
       if (request.getKeysOnly()) return new Entry(entry.getKey(), null, null, entry.getExpiresAtMs());
       return new Entry(entry.getKey(), entry.getValue(), Version.of(entry.getVersion()), entry.getExpiresAtMs());
     }

@@ -34,10 +34,10 @@ final class SnapshotPages implements ScanSource {
     return closingOnFailure(() -> {
       var prefix = request.getPrefix();
       if (ownsView && KeyHash.hasTag(prefix)) {
-        // Within one hash tag, a short scan takes a single request. An older node's page belongs to no snapshot.
+        // Within one hash tag, a short scan takes a single request.
         ScanResponse page = direct.fetch(request.toBuilder().setOpenSnapshot(true).build(), traceparent).get();
         if (!page.getView().isEmpty()) start(new SnapshotView(direct.session(), page.getView(), prefix, traceparent));
-        if (page.hasCovered()) return page;
+        return page;
       }
       start(ownsView ? SnapshotView.open(direct.session(), direct.timeoutMs(), prefix, true, traceparent) : view);
       return send(request, traceparent).get();

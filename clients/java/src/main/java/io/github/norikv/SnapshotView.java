@@ -18,7 +18,7 @@ final class SnapshotView {
 
   private final Session session;
   private final ByteString view;
-  /** An older node ignores it, so the client checks the reads too. It also routes renewals and the close. */
+  /** Limits the reads, and routes renewals and the close. */
   private final ByteString prefix;
   private final @Nullable String traceparent;
   private final AtomicBoolean isClosed = new AtomicBoolean();

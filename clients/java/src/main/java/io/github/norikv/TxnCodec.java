@@ -59,10 +59,6 @@ final class TxnCodec {
       return highest;
     }
 
-    boolean keepsTtl() {
-      return message.getWritesList().stream().anyMatch(write -> write.getKind() == Kind.KIND_PUT_KEEP_TTL);
-    }
-
     /** Throws {@code INVALID_ARGUMENT}. */
     void check() {
       if (size() > OPERATIONS_MAX) {

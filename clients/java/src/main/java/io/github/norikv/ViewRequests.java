@@ -14,11 +14,9 @@ import java.util.stream.IntStream;
 final class ViewRequests {
   private ViewRequests() {}
 
-  /** An older node ignores the request to open a view. */
   static ByteString opened(TxnResponse response) {
     if (!response.getView().isEmpty()) return response.getView();
-    throw new NoriException(Code.UNIMPLEMENTED, "A node is too old for snapshots and transact. Upgrade all nodes",
-        null);
+    throw TxnCodec.malformed("it has no view");
   }
 
   static List<Optional<Entry>> entries(List<ByteString> keys, TxnResponse response) {

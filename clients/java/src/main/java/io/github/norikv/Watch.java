@@ -132,8 +132,7 @@ public final class Watch {
   }
 
   /**
-   * Also delivers a change when a key expires: see {@link Change#isExpiry}. The watch fails with
-   * {@link NoriException.Code#UNIMPLEMENTED} while a node is too old.
+   * Also delivers a change when a key expires: see {@link Change#isExpiry}.
    *
    * @return the modified watch
    */

@@ -12,7 +12,7 @@ import org.jspecify.annotations.Nullable;
 /**
  * Starts the calls of watches, on channels that carry no operations. Event loop only.
  *
- * <p>A call goes only to a node that has a ready {@link Connection}, which vouches for its cluster, protocol revision
+ * <p>A call goes only to a node that has a ready {@link Connection}, which vouches for its cluster, release
  * and health. gRPC refills a connection's flow control window whether or not its streams are read, so a stalled watch
  * does not block the others on its channel.
  */
@@ -178,10 +178,6 @@ final class WatchConnector {
   private void open(WatchStream stream, @Nullable String token, ChannelCredentials credentials) {
     Connection connection = dispatcher.nodes.chooseForWatch(stream.node);
     if (connection == null) return;
-    if (!connection.hasTxnAndWatch()) {
-      stream.fail(NoriException.tooOld(connection.node, "watch"));
-      return;
-    }
     Channel channel = channelTo(connection.node, credentials);
     channel.calls++;
     stream.open(channel, connection.headers(token));

@@ -173,11 +173,6 @@ final class WatchStream {
   }
 
   private void received(WatchResponse response) {
-    if (request.getExpiries() && !response.getExpiries()) {
-      fail(new NoriException(Code.UNIMPLEMENTED,
-          "The node " + node + " is too old for expiry events. Upgrade all nodes, or omit withExpiries()", null));
-      return;
-    }
     var batch = new WatchBatch(response);
     var next = WatchResponse.newBuilder().setCursor(response.getCursor()).setSynced(response.getSynced())
         .setUnreachableGroups(response.getUnreachableGroups()).build();

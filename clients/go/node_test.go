@@ -4,6 +4,7 @@ import (
 	"context"
 	"net"
 	"slices"
+	"strconv"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -126,7 +127,7 @@ func (n *node) serve(_ any, stream grpc.ServerStream) error {
 	if !slices.Equal(sent, []string{n.cluster.Load().(string)}) {
 		return status.Error(codes.Unavailable, "another cluster")
 	}
-	if err := stream.SendHeader(nil); err != nil {
+	if err := stream.SendHeader(metadata.Pairs(readyHeader, strconv.FormatBool(!n.unready.Load()))); err != nil {
 		return err
 	}
 	n.streams.Add(1)

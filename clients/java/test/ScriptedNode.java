@@ -19,6 +19,7 @@ import io.github.norikv.v1.WatchClusterRequest;
 import io.github.norikv.v1.WatchClusterResponse;
 import io.github.norikv.v1.WatchRequest;
 import io.github.norikv.v1.WatchResponse;
+import io.grpc.ForwardingServerCall;
 import io.grpc.Metadata;
 import io.grpc.Server;
 import io.grpc.ServerCall;
@@ -256,7 +257,13 @@ final class ScriptedNode implements AutoCloseable {
       }
       if (method.equals("Pipeline")) streams.add(headers);
       if (method.equals("Watch")) feedHeaders.add(headers);
-      return next.startCall(call, headers);
+      return next.startCall(new ForwardingServerCall.SimpleForwardingServerCall<>(call) {
+        @Override
+        public void sendHeaders(Metadata response) {
+          response.put(Metadata.Key.of("norikv-ready", Metadata.ASCII_STRING_MARSHALLER), String.valueOf(isReady));
+          super.sendHeaders(response);
+        }
+      }, headers);
     }
   }
 

@@ -25,7 +25,7 @@ afterAll(() => cluster.close());
 
 const run = async (...args: string[]): Promise<string> => {
   await buildProgram()
-    .parseAsync([...args, '--endpoints', cluster.endpoints[0]], { from: 'user' })
+    .parseAsync(args[0] === 'history' ? args : [...args, '--endpoints', cluster.endpoints[0]], { from: 'user' })
     .catch(({ code, message }) => printed.push(`${code}: ${message}`));
   return printed.splice(0).join('');
 };

@@ -162,15 +162,11 @@ start_problem() (
   user=$1 settings=$2
   set -- --config "$settings"
   [ "$state" = stopped ] || set -- "$@" --running
-  # An empty directory stands in for the restored one. Unlike that, it could not be encrypted under a hold.
-  if $restoring && $check; then set -- "$@" --data-dir "$scratch/data" --hold-feature-level 0; fi
+  # An empty directory stands in for the restored one.
+  if $restoring && $check; then set -- "$@" --data-dir "$scratch/data"; fi
   use_service_variables
   cd /var/lib/norikv 2> /dev/null || cd /
   error=$(as_user "$user" norikv config check "$@" 2>&1) && exit
-  # Releases up to 0.4.0 can only check the settings.
-  case $error in
-    *"unknown command 'check'"*) error=$(as_user "$user" norikv config print --config "$settings" 2>&1) && exit ;;
-  esac
   echo "${error:-norikv config check failed.}"
 )
 

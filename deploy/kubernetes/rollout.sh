@@ -10,10 +10,8 @@ set -eu
 . "$(dirname "$0")/common.sh"
 [ $# -eq 0 ] || fail "Usage: [KUSTOMIZATION=OVERLAY] [TIMEOUT_S=900] [NORIKV_TOKEN_FILE=certs/root.token] $0"
 
-# The manifests of release 0.4.0 have neither the label nor the annotation.
-origin=$(kube get statefulset norikv \
-  --output 'jsonpath={.metadata.labels.app\.kubernetes\.io/name}:{.metadata.annotations.config\.kubernetes\.io/origin}')
-case ${KUSTOMIZATION:+given}:$origin in given:* | :: | *:'path: statefulset.yaml') ;; *)
+origin=$(kube get statefulset norikv --output 'jsonpath={.metadata.annotations.config\.kubernetes\.io/origin}')
+case ${KUSTOMIZATION:+given}:$origin in given:* | *:'path: statefulset.yaml') ;; *)
   fail "Nothing was changed. The cluster was applied from an overlay, which the manifests in $MANIFESTS would undo." \
     'Set KUSTOMIZATION to the folder of the overlay.'
   ;;

@@ -28,7 +28,7 @@ const RANKS = [
   [/\/docs\/(architecture|multi-raft|membership|rules|decisions|glossary|release)\.html/, INTERNALS, 1],
   [/\/packages\/nori-(?!testkit)\w+\/(?!test\/|SPEC|TRANSCRIPTS)/, GUIDES, 0.5],
   [/\/(test|bench|packages\/nori-\w+|norikv-protocol)\/|\/clients\/(#|\w+\.html)|CONTRIBUTING|AGENTS/, INTERNALS, 1],
-  [/\/(packages|clients|examples|deploy)\/|\/docs\/#|\/older-builds\.html/, GUIDES, 0.5],
+  [/\/(packages|clients|examples|deploy)\/|\/docs\/#/, GUIDES, 0.5],
   [/\/docs\/(cli|configuration|errors|metrics|telemetry|rest-api|sdks\/(?!failures)\w+)\.html/, GUIDES, 0.7],
   [/./, GUIDES, 1],
 ];

@@ -60,8 +60,7 @@ const SILENCE_MS_MAX = 60_000;
 
 /** A long call whose node streams its progress. */
 interface AdminStream<T> {
-  /** For messages: the command, and what it does. */
-  readonly command: string;
+  /** For messages: what the command does. */
   readonly work: string;
   readonly open: (admin: Client<typeof Admin>, signal: AbortSignal) => AsyncIterable<T>;
   /** Returns true after the last message. */
@@ -76,7 +75,7 @@ export class StreamInterrupted extends CommandFailure {}
 export const followAdminStream = async <T>(
   session: SessionOptions,
   endpoint: string,
-  { command, work, open, onMessage, signal }: AdminStream<T>,
+  { work, open, onMessage, signal }: AdminStream<T>,
 ): Promise<void> => {
   const call = new AbortController();
   const abort = (): void => call.abort();
@@ -95,12 +94,9 @@ export const followAdminStream = async <T>(
     });
   } catch (error) {
     if (!(error instanceof CommandFailure)) throw error;
-    let failure = error;
-    if (call.signal.aborted) failure = new CommandFailure('DEADLINE_EXCEEDED', `${endpoint} does not respond.`);
-    else if (error.code === 'UNIMPLEMENTED') {
-      const message = `${endpoint} runs a version without norikv ${command}. Upgrade the cluster first.`;
-      failure = new CommandFailure(error.code, message);
-    }
+    const failure = call.signal.aborted
+      ? new CommandFailure('DEADLINE_EXCEEDED', `${endpoint} does not respond.`)
+      : error;
     if (!hasBegun) throw failure;
     // A truncated stream counts as `INVALID_ARGUMENT`, after which no other endpoint would be tried.
     throw new StreamInterrupted('UNAVAILABLE', `${endpoint} did not complete the ${work}: ${failure.message}`);
@@ -139,7 +135,7 @@ export const viewOf = async (session: SessionOptions, endpoint: string): Promise
 export const readView = (session: SessionOptions): Promise<ClusterView> =>
   callAnyEndpoint(session, (endpoint) => viewOf(session, endpoint));
 
-/** The number of Raft groups. 0 if it is unknown, as with older nodes. */
+/** The number of Raft groups. 0 if it is unknown. */
 export const readGroupCount = (session: SessionOptions): Promise<number> => {
   const { timeoutMs } = session;
   return callAnyEndpoint(session, (endpoint) =>

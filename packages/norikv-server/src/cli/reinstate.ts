@@ -46,7 +46,7 @@ const reinstate = async (source: BackupSource, successorId: string) => {
     try {
       for (const id of await source.node(nodeId).reinstate(successorId)) replacedBy.add(id);
     } catch (error) {
-      if (!(error instanceof NodeError && ['UNAVAILABLE', 'UNIMPLEMENTED'].includes(error.code))) throw error;
+      if (!(error instanceof NodeError && error.code === 'UNAVAILABLE')) throw error;
       failed.add(nodeId);
     }
   };

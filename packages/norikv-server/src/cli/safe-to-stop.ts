@@ -1,7 +1,7 @@
 // norikv status --safe-to-stop: gathers the state of all members for the rule in stop-safety.ts.
 
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { ClusterView } from 'norikv-protocol';
+import type { ClusterView, StatusResponse } from 'norikv-protocol';
 import { REPORT_INTERVAL_MS, SILENT_MS } from '../adapters/workers/messages.js';
 import { withNodeId } from '../core/monitoring/merge.js';
 import { cannotRestart } from '../core/monitoring/restart-checks.js';
@@ -18,11 +18,13 @@ import { callAdmin, readView, replicasByShard } from './admin.js';
 import { isCredentialFailure } from './connection.js';
 import { CommandFailure, usageFailure } from './failure.js';
 import type { SessionOptions } from './session.js';
+import { upgradeObstacle } from './upgrade-obstacle.js';
 
 /** A key command may take 30 s. It runs twice for a new key, and perhaps after a periodic run. */
 const RESTART_CHECK_TIMEOUT_MS = 100_000;
 /** After a longer restart check, the members are asked again. */
 const SURVEY_VALID_MS = 1_000;
+const RESTART_ADVICE = 'For a restart without this upgrade, use the norikv command of the release that the node runs.';
 const SKIP_ADVICE = 'Correct that first. Add --skip-restart-check only if the node will not start like this again.';
 
 /** {@link stopObstacles} for the view that clients receive. */
@@ -34,6 +36,7 @@ export const obstaclesToStop = (view: ClusterView, statuses: MemberStatuses, nod
 interface Survey {
   readonly statuses: Map<string, MemberStatus | undefined>;
   readonly responding: string[];
+  readonly responses: StatusResponse[];
   /** One of those for each node. */
   readonly endpointOf: Map<string, string>;
   /** The refusals of credentials. */
@@ -44,7 +47,14 @@ interface Survey {
 
 const survey = async (session: SessionOptions, view: ClusterView, endpoints: readonly string[]): Promise<Survey> => {
   const { timeoutMs } = session;
-  const found: Survey = { statuses: new Map(), responding: [], endpointOf: new Map(), causes: [], tolerances: [] };
+  const found: Survey = {
+    statuses: new Map(),
+    responding: [],
+    responses: [],
+    endpointOf: new Map(),
+    causes: [],
+    tolerances: [],
+  };
   const call = async (endpoint: string): Promise<void> => {
     try {
       const status = await callAdmin(session, endpoint, (admin) => admin.status({}, { timeoutMs }));
@@ -53,6 +63,7 @@ const survey = async (session: SessionOptions, view: ClusterView, endpoints: rea
       const { nodeId: host, workers, problems, unlinkedMembers, replication } = status;
       if (replication && replication.factor > REPLICATION_FACTOR) found.tolerances.push(replication.failureTolerance);
       found.responding.push(endpoint);
+      found.responses.push(status);
       found.endpointOf.set(host, endpoint);
       for (const { number, ready } of workers.length > 0 ? workers : [{ number: 0, ready: status.ready }]) {
         const votingShards = status.votingShards.find(({ worker }) => worker === number)?.bounds;
@@ -84,9 +95,11 @@ export interface StopVerdict {
 export const checkSafeToStop = async (
   session: SessionOptions,
   nodeId: string,
-  checksRestart: boolean,
+  { checksRestart, mayUpgrade }: { readonly checksRestart: boolean; readonly mayUpgrade: boolean },
 ): Promise<StopVerdict> => {
   const first = await checkQuorums(session, nodeId);
+  const obstacle = mayUpgrade ? upgradeObstacle(first.view.nodes, first.found.responses, nodeId) : undefined;
+  if (obstacle !== undefined) return { reasons: [obstacle, RESTART_ADVICE], unchecked: [] };
   const { tolerances } = first.found;
   const verdict = await verdictAfter(first, session, nodeId, checksRestart);
   return tolerances.length === 0 ? verdict : { ...verdict, failureTolerance: Math.min(...tolerances) };
@@ -158,7 +171,7 @@ const checkRestart = async (
     if (restart === undefined) {
       return {
         reasons: [],
-        unchecked: ['Its next start is not checked, because it runs an older release or is embedded.'],
+        unchecked: ['Its next start is not checked, because it is embedded.'],
       };
     }
     const reasons = restart.obstacles.map((why) => withNodeId(cannotRestart(why), nodeId));

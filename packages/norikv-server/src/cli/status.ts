@@ -69,7 +69,10 @@ export const statusCommand = (): Command =>
     });
 
 const reportSafeToStop = async (session: SessionOptions, nodeId: string, checksRestart: boolean): Promise<void> => {
-  const { reasons, unchecked, failureTolerance } = await checkSafeToStop(session, nodeId, checksRestart);
+  const { reasons, unchecked, failureTolerance } = await checkSafeToStop(session, nodeId, {
+    checksRestart,
+    mayUpgrade: true,
+  });
   const safe = reasons.length === 0;
   if (session.output === 'json')
     await writeJson({ nodeId, safe, reasons, failureTolerance, ...(unchecked.length > 0 && { unchecked }) });
@@ -260,7 +263,7 @@ const resultText = (result: NodeResult): string => {
     ...(status.featureLevel === undefined ? [] : [['feature level', levelText(status.featureLevel)]]),
     ['uptime', formatDuration(Number(status.uptimeMs))],
     ['cluster', Buffer.from(status.clusterId).toString('hex')],
-    // Older nodes, and nodes that are starting, report no groups.
+    // A node that is starting reports no groups.
     ...(status.groupCount === 0
       ? []
       : [['raft groups', `${status.activeGroups} of ${status.groupCount} have data on this node`]]),

@@ -21,8 +21,7 @@ const fetchSample = async (session: SessionOptions, address: string, durationMs:
       throw new CommandFailure('UNAVAILABLE', `${address} gave no sample over HTTP: ${error.message}`);
     });
   if (!('code' in body)) return body;
-  if (body.code !== 'NO_SUCH_PATH') throw new CommandFailure(body.code, body.message);
-  throw new CommandFailure('UNIMPLEMENTED', `${address} runs a version without --keys. Upgrade the cluster first.`);
+  throw new CommandFailure(body.code, body.message);
 };
 
 /** @param nodes HTTP addresses */

@@ -9,7 +9,7 @@ import { AUTO, acceptsAuto, allowedOf, NODE_ID, SETTINGS, type Setting, type Set
 import { asWord, pathProblem, shown, trimmed } from './text.js';
 
 const refuse = (setting: Setting, value: unknown): string => {
-  const problem = problemOf(setting.kind, value);
+  const problem = setting.problemOf?.(value) ?? problemOf(setting.kind, value);
   const what = setting.kind.type === 'key-source' ? 'the value' : shown(value);
   return `${what} is not allowed${problem === undefined ? `; allowed: ${allowedOf(setting)}` : `: ${problem}`}`;
 };

@@ -1,6 +1,6 @@
 // The table of settings. Flags, environment variables, YAML keys, help, `norikv config print` and validation are all
 // generated from it. A test compares it with docs/configuration.md.
-import { FEATURE_LEVEL } from '../domain/cluster/features.js';
+import { BASE_LEVEL, BASE_RELEASE, FEATURE_LEVEL } from '../domain/cluster/features.js';
 import { MEMBERS_MAX } from '../domain/cluster/hosts.js';
 import { MEMORY_SIZE_ALLOWED } from './memory-size.js';
 import type { NodeConfig } from './node-config.js';
@@ -49,6 +49,8 @@ export interface Setting {
   readonly default: string | number | boolean | readonly string[];
   /** An empty value is an error, because the default would mean plaintext, another directory or another cluster. */
   readonly refusesEmpty?: true;
+  /** Explains a refused value better than the list of allowed ones. */
+  readonly problemOf?: (value: unknown) => string | undefined;
   readonly unit?: string;
   /** The value's name in help output. Switches have none. */
   readonly placeholder?: string;
@@ -418,7 +420,13 @@ export const SETTINGS: readonly Setting[] = [
   {
     key: 'hold-feature-level',
     field: 'holdFeatureLevel',
-    kind: { type: 'integer', min: 1, max: FEATURE_LEVEL, zeroDisables: true },
+    kind: { type: 'integer', min: BASE_LEVEL, max: FEATURE_LEVEL, zeroDisables: true },
+    // Raising such a hold to the base would silently end the way back that it was set for.
+    problemOf: (value) =>
+      Number(value) < BASE_LEVEL
+        ? `this release needs feature level ${BASE_LEVEL}, which ends the rollback to releases before ${BASE_RELEASE}. ` +
+          'Remove the setting on all nodes, or start the previous release again'
+        : undefined,
     default: 0,
     placeholder: 'N',
     description:

@@ -1,5 +1,5 @@
 // Decides how many workers a node has, and divides its ports, memory and disk bandwidth among them.
-import { allowsSplit, manyGroupsFor, ONE_GROUP_MEMBERS_MAX } from '../domain/cluster/default-groups.js';
+import { manyGroupsFor, ONE_GROUP_MEMBERS_MAX } from '../domain/cluster/default-groups.js';
 import { hostOf, MEMBERS_MAX, memberIdOf } from '../domain/cluster/hosts.js';
 import type { SeedSettings } from '../domain/cluster/seeds.js';
 import { type Address, formatAddress, parseAddress } from './address.js';
@@ -30,9 +30,9 @@ export const workersForCores = (cores: number): number => Math.max(1, Math.floor
 export const initialHosts = ({ expect, initialMembers = [] }: SeedSettings): number => initialMembers.length || expect;
 
 /** As if all initial members had this node's workers. If they differ, the highest default wins (`ClusterBootstrap`). */
-export const defaultGroups = (config: SeedSettings & Pick<NodeConfig, 'holdFeatureLevel'>, workers: number): number => {
+export const defaultGroups = (config: SeedSettings, workers: number): number => {
   const members = initialHosts(config) * workers;
-  return members <= ONE_GROUP_MEMBERS_MAX && allowsSplit(config.holdFeatureLevel) ? 1 : manyGroupsFor(members);
+  return members <= ONE_GROUP_MEMBERS_MAX ? 1 : manyGroupsFor(members);
 };
 
 export const autoWorkers = (

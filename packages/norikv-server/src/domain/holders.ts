@@ -4,7 +4,7 @@ import { limitsOf, type MemoryLimited, type MemoryLimits, type ReservedLimit, re
 import type { Holding } from './users/holding.js';
 import { type Permissions, ROOT_USER } from './users/user.js';
 
-/** The name of the user that a request counts against. Undefined: it has no valid token, or an older node sent it. */
+/** The name of the user that a request counts against. Undefined: it has no valid token. */
 export type Holder = string | undefined;
 
 /** What one user holds of one limit. */

@@ -77,9 +77,8 @@ export interface ActivityReport {
   readonly clients: readonly ClientLoad[];
   readonly conflicts: readonly KeyConflicts[];
   readonly locks: readonly HeldLock[];
-  /** Absent in the report of an older release. */
   readonly holdings?: readonly MemberHolding[];
-  /** The members that did not respond, or run an older release. */
+  /** The members that did not respond. */
   readonly missing: readonly string[];
 }
 

@@ -89,9 +89,9 @@ export interface NodeSurvey {
   readonly users: Uint8Array;
   /** See {@link BackupNode.setFence}. */
   readonly isFenced: boolean;
-  /** The recent p99 latency of the node's clients. 0 if it has none, or is too old to report it. */
+  /** The recent p99 latency of the node's clients. 0 if it has none. */
   readonly clientP99Ms: number;
-  /** Whether the node encrypts its data directory. Older releases do not report it. */
+  /** Whether the node encrypts its data directory. */
   readonly isEncrypted?: boolean;
 }
 
@@ -100,7 +100,7 @@ export interface ReservationRequest {
   readonly group: GroupId;
   /** Retain the log after this committed position. Undefined: open a snapshot, and retain the log after that. */
   readonly after: LogPosition | undefined;
-  /** What the caller knows of the group's time at `after`. Older releases ignore it, and return no `timeMs`. */
+  /** What the caller knows of the group's time at `after`. */
   readonly time?: TimeRange | undefined;
 }
 
@@ -178,7 +178,7 @@ export interface SnapshotRead {
   readonly bytesMax: number;
 }
 
-/** One member of the cluster. A member that is down or too old fails every call with `UNAVAILABLE`. */
+/** One member of the cluster. A member that is down fails every call with `UNAVAILABLE`. */
 export interface BackupNode extends ReplicaAccess {
   survey(): Promise<NodeSurvey>;
   /** Reads a page of the member's own replica, even if it is damaged or behind. */

@@ -16,7 +16,7 @@ export interface ContendedKey extends Contention {
 export interface ContentionReport {
   /** The longest queue first. */
   readonly keys: readonly ContendedKey[];
-  /** The connected members that did not respond, or run an older release. */
+  /** The connected members that did not respond. */
   readonly missing: readonly string[];
 }
 

@@ -16,7 +16,7 @@ export interface OldKey {
   readonly keyId: string;
   /** The nodes whose data directories need it. */
   readonly neededBy: readonly string[];
-  /** The nodes that might need it: they or one of their workers are down, silent or run an older release. */
+  /** The nodes that might need it: they or one of their workers are down or silent. */
   readonly unknown: readonly string[];
 }
 

@@ -8,7 +8,7 @@ export interface DamagedReplica {
   readonly file: string | undefined;
   /**
    * - `repairing`: queued, or being copied from another node.
-   * - `waiting`: a replica that may be intact is unreachable, behind or too old, or the last attempt failed.
+   * - `waiting`: a replica that may be intact is unreachable or behind, or the last attempt failed.
    * - `no_copy`: the group has no other replica, or all others are damaged too.
    */
   readonly state: 'repairing' | 'waiting' | 'no_copy';
@@ -52,7 +52,6 @@ export interface CheckStatus {
 
 export interface IntegrityStatus {
   readonly repair: RepairStatus;
-  /** Older nodes omit it. */
   readonly refusedSnapshots?: readonly RefusedSnapshot[];
   readonly scrub: ScrubStatus;
   readonly check: CheckStatus;

@@ -31,7 +31,7 @@ export interface ReachedNode {
   readonly hostsMissing: number;
 }
 
-/** All calls fail as `PeerCalls.call` does, and with `UNIMPLEMENTED` at an older release. */
+/** All calls fail as `PeerCalls.call` does. */
 export interface Probes {
   probe(nodeId: MemberId, request: ProbeRequest, timeoutMs: number): Promise<ProbeResponse>;
   probeIndirectly(

@@ -66,7 +66,6 @@ export const SAMPLE_FIELDS = [
  * - `stalled`: the fraction of time in write stalls.
  * - `mergedBytes`: bytes written by compactions.
  * - `behindMs`: the staleness of the replica that lags most.
- * - `cacheHits`, `cacheMisses`, `memoryBudgetBytes`: older nodes do not send them.
  * - `diskBytes`: used plus free space, without the blocks that the file system reserves.
  */
 export type Sample = Readonly<Record<(typeof SAMPLE_FIELDS)[number], number>>;
@@ -75,7 +74,7 @@ export type Sample = Readonly<Record<(typeof SAMPLE_FIELDS)[number], number>>;
 export interface HistoryEntry {
   /** Unique per node. An entry that is extended is sent again with the same ID. */
   readonly id: number;
-  /** The event type or the problem code. Older nodes do not send it. */
+  /** The event type or the problem code. */
   readonly code?: string;
   readonly atMs: number;
   readonly lastMs: number;
@@ -160,10 +159,10 @@ export interface NodeReport {
   readonly log: { readonly segments: number; readonly bytes: number };
   /**
    * The shards in whose groups the member votes, as ascending pairs of a range's first shard and the shard after its
-   * last. Older nodes do not send it.
+   * last.
    */
   readonly votingShards?: readonly number[] | undefined;
-  /** The members to which this one has no working link at this moment. Older nodes do not send it. */
+  /** The members to which this one has no working link at this moment. */
   readonly unlinkedMembers?: readonly string[] | undefined;
   /** The gossip state of each other member, by node ID. */
   readonly sees: Readonly<Record<string, string>>;
@@ -173,21 +172,16 @@ export interface NodeReport {
   /** Rows of {@link SAMPLE_FIELDS} from the requested part of the last hour. */
   readonly history: readonly (readonly number[])[];
   readonly incidents: readonly HistoryEntry[];
-  /** Absent if both are `off`. Older nodes do not send it. */
+  /** Absent if both are `off`. */
   readonly security?: ReportedModes;
-  /** Older nodes do not send it. */
   readonly integrity?: IntegrityStatus;
-  /** Older nodes do not send it. */
   readonly backup?: BackupStatus | undefined;
-  /** Absent with `tls=off`. Older nodes do not send it. */
+  /** Absent with `tls=off`. */
   readonly certificateExpiry?: CertificateExpiry | undefined;
-  /** Older nodes do not send it. */
   readonly featureLevel?: ReportedLevel | undefined;
-  /** Older nodes do not send it. */
   readonly encryption?: EncryptionStatus | undefined;
-  /** Absent if the cluster has always had several Raft groups. Older nodes do not send it. */
+  /** Absent if the cluster has always had several Raft groups. */
   readonly split?: SplitStatus | undefined;
-  /** Older nodes do not send it. */
   readonly replication?: ReplicationReport | undefined;
 }
 

@@ -57,7 +57,7 @@ export interface ReleaseRequest {
 
 export interface ReleaseReport {
   readonly unconfirmed: readonly GroupId[];
-  /** The cooldown that the leader asks for before its next freeze. An older release omits it. */
+  /** The cooldown that the leader asks for before its next freeze. Absent if it does not know the cut. */
   readonly restMs?: number | undefined;
 }
 

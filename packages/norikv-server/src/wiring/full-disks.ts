@@ -16,7 +16,7 @@ export const reportFullDisks = ({ store, log }: OpenedStore, cluster: ClusterRun
     clock,
     reachable: () => calls.reachable(),
     otherVoters: (group) => log.otherVoters(group),
-    // The report is repeated, and an older node does not know the method.
+    // The report is repeated.
     send: (to, isFull) =>
       void call(to, 'reportSpace', { nodeId: peers.nodeId, isFull }, REPORT_INTERVAL_MS).catch(() => {}),
   });

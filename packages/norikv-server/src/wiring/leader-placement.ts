@@ -41,7 +41,7 @@ export const leaderPlacement = (
   const call = protobufCaller(PEER_CALLS.placement, calls);
   const send = (to: string, report: LoadReport): void => {
     if (to === nodeId) policy.accept(report);
-    // The report is repeated, and an older node does not know the method.
+    // The report is repeated.
     else call(to, 'reportLoad', report, REPORT_INTERVAL_MS).catch(() => {});
   };
   const reportLoad = async (report: LoadReport): Promise<object> => {

@@ -5,10 +5,9 @@ import { relayCaller } from '../adapters/peer/watch-relay.js';
 import { LinkMonitor, type LinkMonitorDependencies } from '../core/cluster/link-monitor.js';
 import type { ContactMonitor } from '../core/monitoring/contact-monitor.js';
 import { PeerRoutes } from '../core/watch/peer-routes.js';
-import { asNodeError } from '../domain/node-error.js';
 import { PEER_CALLS } from '../domain/peer-calls/call-table.js';
-import type { Probes, ReachedNode } from '../ports/leader-fitness.js';
-import { type CallHandler, PEER_METHOD } from '../ports/peer-calls.js';
+import type { Probes } from '../ports/leader-fitness.js';
+import type { CallHandler } from '../ports/peer-calls.js';
 
 export const monitorLinks = (
   cluster: Pick<LinkMonitorDependencies, 'clock' | 'directory' | 'state'>,
@@ -17,22 +16,10 @@ export const monitorLinks = (
   const placement = protobufCaller(PEER_CALLS.placement, transport);
   const contact = protobufCaller(PEER_CALLS.contact, transport);
   const relay = relayCaller(transport);
-  /** An older release may relay without probing. Its links count as new, so it is used but confirms nothing. */
-  const reachThrough = (via: string, nodeId: string, timeoutMs: number): Promise<ReachedNode[]> =>
-    relay.call(via, { target: nodeId, method: PEER_METHOD.readClock, body: new Uint8Array(0), timeoutMs }).then(
-      () => [{ nodeId, connectedMs: 0, hostsMissing: 0 }],
-      () => [],
-    );
   const probes: Probes = {
     probe: (to, request, timeoutMs) => placement(to, 'probe', request, timeoutMs),
-    probeIndirectly: async (via, request, timeoutMs) => {
-      try {
-        return (await placement(via, 'probeIndirectly', request, timeoutMs)).reached;
-      } catch (error) {
-        if (asNodeError(error).code !== 'UNIMPLEMENTED') throw error;
-        return (await Promise.all(request.targets.map((id) => reachThrough(via, id, timeoutMs)))).flat();
-      }
-    },
+    probeIndirectly: async (via, request, timeoutMs) =>
+      (await placement(via, 'probeIndirectly', request, timeoutMs)).reached,
     exchange: async (to, report, timeoutMs) => (await contact(to, 'exchange', { report }, timeoutMs)).report,
   };
   const links = new LinkMonitor({ ...cluster, links: transport, probes });

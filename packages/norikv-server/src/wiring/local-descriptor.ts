@@ -6,7 +6,7 @@ import { namesTooLong } from '../adapters/membership/swim-membership.js';
 import { type Address, formatAddress, isIpAddress, parseAddress } from '../config/address.js';
 import type { NodeConfig } from '../config/node-config.js';
 import { MEMBERS_KEY_MAX, membersKey } from '../domain/cluster/bootstrap.js';
-import { allowsSplit, manyGroupsFor } from '../domain/cluster/default-groups.js';
+import { manyGroupsFor } from '../domain/cluster/default-groups.js';
 import { SHARD_COUNT } from '../domain/cluster/groups.js';
 import {
   DESCRIPTOR_BYTES_MAX,
@@ -45,13 +45,10 @@ const httpAddress = ({ config, httpAddress: bound, credentials }: ClusterOptions
   certifiedAddress(config.httpAddr, bound, credentials?.current.tls.cert);
 
 /** What a node without an identity proposes for a new cluster. */
-export const wantedGroups = ({ config, host }: ClusterOptions): { groups: number; takesDefaultGroup: boolean } => {
-  const { replicationGroups = SHARD_COUNT, hasDefaultGroups, holdFeatureLevel } = config;
+export const wantedGroups = ({ config }: ClusterOptions): { groups: number; takesDefaultGroup: boolean } => {
+  const { replicationGroups = SHARD_COUNT, hasDefaultGroups } = config;
   if (!hasDefaultGroups || replicationGroups > 1) return { groups: replicationGroups, takesDefaultGroup: false };
-  return {
-    groups: manyGroupsFor(1),
-    takesDefaultGroup: allowsSplit(holdFeatureLevel) && allowsSplit(host.featureLevel),
-  };
+  return { groups: manyGroupsFor(1), takesDefaultGroup: true };
 };
 
 const groupFields = (options: ClusterOptions): Pick<NodeDescriptor, 'groups' | 'takesDefaultGroup'> => {

@@ -22,7 +22,7 @@ export type NodeListeners = Pick<
  * randomness are injected separately, through `NodeDependencies`.
  */
 export interface NodeHost {
-  /** Lets a simulated node register as an older release. Default: the level of this build. */
+  /** Lets a test play a later release. Default: the level of this build. */
   readonly featureLevel?: number;
   /** Lets a test shorten the hour before an automatic split. */
   readonly automaticSplitMs?: number | undefined;

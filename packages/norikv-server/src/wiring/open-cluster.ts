@@ -7,9 +7,11 @@ import { WriteFence } from '../core/backup/write-fence.js';
 import { ClusterBootstrap } from '../core/cluster/cluster-bootstrap.js';
 import { ClusterDirectory } from '../core/cluster/cluster-directory.js';
 import { IdentityGuard } from '../core/cluster/identity-guard.js';
+import { refuseOlderReleases } from '../core/cluster/level-reconciler.js';
 import { relocate } from '../core/cluster/relocation.js';
 import { Replacement } from '../core/cluster/replacement.js';
 import { MetaGroup } from '../core/meta/meta-group.js';
+import { BASE_LEVEL } from '../domain/cluster/features.js';
 import { SHARD_COUNT } from '../domain/cluster/groups.js';
 import { nextStart } from '../domain/cluster/incarnation.js';
 import { StartupError } from '../domain/startup-error.js';
@@ -78,6 +80,7 @@ export const openCluster = async (options: ClusterOptions): Promise<ClusterRunti
       signal: options.signal,
     });
     const result = await bootstrap.run();
+    if ((meta?.state.level ?? 0) < BASE_LEVEL) await refuseOlderReleases(directory, clock, options.signal);
     if (result.isJoining && meta?.position() === undefined) await requestJoin(options, directory, result.clusterId);
     meta ??= await openMeta(options, guard);
     const known = meta.state.nodes.get(config.nodeId)?.incarnation;

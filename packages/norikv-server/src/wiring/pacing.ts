@@ -11,7 +11,7 @@ export const servePacing = (nodeId: string, log: RaftLog, cluster: ClusterRuntim
   if (calls === undefined) return;
   const call = protobufCaller(PEER_CALLS.pacing, calls);
   log.flow.onWriteLimit = (bytesPerSecond) => {
-    // The request is repeated, and an older node does not know the method.
+    // The request is repeated.
     for (const peer of calls.reachable())
       call(peer, 'limitWrites', { nodeId, bytesPerSecond }, TIMEOUT_MS).catch(() => {});
   };

@@ -1,7 +1,7 @@
 import type { Clock } from 'nori-io';
 import { checkOthersReachable } from '../adapters/membership/own-addresses.js';
 import type { ClusterDirectory } from '../core/cluster/cluster-directory.js';
-import { cannotReuseId, type JoinPermit, JoinRequest } from '../core/cluster/join-request.js';
+import { type JoinPermit, JoinRequest } from '../core/cluster/join-request.js';
 import { LeaderLocator } from '../core/leaders/leader-locator.js';
 import { MetaClient } from '../core/meta/meta-client.js';
 import { MetaGroup } from '../core/meta/meta-group.js';
@@ -17,7 +17,7 @@ const GOSSIP_JOIN_INTERVAL_MS = 1_000;
 /**
  * Runs a {@link JoinRequest} over a temporary transport, and then stores the phase `joining`. A blank node that waits
  * or is refused here keeps its directory blank.
- * @throws StartupError `NODE_ID_IN_USE`, `NODE_ID_KNOWN`, `ADDRESS_UNUSABLE`
+ * @throws StartupError `NODE_ID_IN_USE`, `PROTOCOL_MISMATCH`, `ADDRESS_UNUSABLE`
  */
 export const requestJoin = async (
   options: ClusterOptions,
@@ -27,8 +27,6 @@ export const requestJoin = async (
   const { clock, config, dataDir, logger, signal } = options;
   const membership = directory.membership!;
   const incarnation = applicantIncarnation(options.newStartId());
-  /** A member that has refused the incarnation. Only releases that cannot reuse ids do that to an applicant. */
-  let oldMember: string | undefined;
   let conflict: unknown;
   const onConflict = (error: unknown): void => {
     conflict = error;
@@ -37,9 +35,7 @@ export const requestJoin = async (
   const transport = makeTransport(options, clusterId, incarnation, {
     accepts: () => true,
     handler: () => Promise.reject(new Error('This node is joining and serves no calls yet.')),
-    onEvent: (event) => {
-      if (event.type === 'refused' && event.by === 'peer' && event.reason === 'incarnation') oldMember = event.peer;
-    },
+    onEvent: () => {},
   });
   const leaders = new LeaderLocator({
     nodeId: config.nodeId,
@@ -75,9 +71,6 @@ export const requestJoin = async (
       checkOthersReachable(membership.address, members);
       transport.setPeers(validAddresses(directory, config));
       if (conflict !== undefined) throw conflict;
-      // An interrupted join shows its log next, which that member may have registered.
-      if (oldMember !== undefined && dataDir.identity !== undefined) return;
-      if (oldMember !== undefined) throw cannotReuseId(config.nodeId, clusterId, `node ${oldMember}`);
       // A seed refuses the join if the member with this id has returned meanwhile.
       if (clock.monotonic() - joinedMs >= GOSSIP_JOIN_INTERVAL_MS) {
         joinedMs = clock.monotonic();

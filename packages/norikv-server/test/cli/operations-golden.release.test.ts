@@ -54,10 +54,11 @@ const KINDS = {
       await until(async () => /held at 13/.test(await run(`status --endpoints ${cluster.rpc(3)}`)), WAIT);
       await save('export', 'export');
     },
-    async check({ start, run, read }) {
+    async check({ cluster, start, run, read }) {
       await start([1, 2]);
+      await until(async () => (await cluster.fetch(1, '/readyz')).ok, WAIT);
+      expect(await run(`status --endpoints ${cluster.rpc(1)}`)).toMatch(/feature level +14 /);
       expect(await run('export')).toBe(read('export'));
-      expect(await run('replicas 5', 1)).toMatch(/held at 13 .*restart n3/);
     },
   },
 

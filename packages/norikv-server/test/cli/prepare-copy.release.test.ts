@@ -2,12 +2,10 @@
 import { execFileSync } from 'node:child_process';
 import { cp, rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { IS_SOAK } from 'nori-testkit';
 import { NoriClient } from 'norikv-client';
 import { expect, test } from 'vitest';
 import { lacking } from '../../../../test/support/prerequisites.js';
-import { TRANSACTIONS_LEVEL } from '../../src/domain/cluster/features.js';
-import { buildReleased, hasReleased, RELEASES } from '../cluster/released-build.js';
+import { buildReleased, hasReleased, LATEST } from '../cluster/released-build.js';
 import { NodeProcess } from '../node-process.js';
 import { norikv, withDirectory } from './norikv.js';
 
@@ -26,33 +24,30 @@ const withNode = async <T>(dataDir: string, use: (db: NoriClient) => Promise<T>,
 
 const prepare = (dataDir: string, ...flags: string[]) => norikv(['prepare-copy', '--data-dir', dataDir, ...flags]);
 
-for (const { commit, level } of IS_SOAK ? RELEASES : [RELEASES[0], RELEASES.at(-1)]) {
-  test.skipIf(lacking(hasReleased(commit), 'fetch the full git history (git fetch --unshallow)'))(
-    `${commit} starts on its prepared copy, with versions above those of the abandoned upgrade`,
-    OPTIONS,
-    () =>
-      withDirectory(async (dir) => {
-        const binary = await buildReleased(commit);
-        const [data, copy] = [join(dir, 'data'), join(dir, 'copy')];
-        await withNode(data, (db) => db.put('kept', 'v'), binary);
-        await cp(data, copy, { recursive: true });
-        const abandoned = await withNode(data, async (db) => ({
-          token: (await db.lock('lock')).token,
-          cursor: (await db.watch({ key: 'lock' }).next()).value!.cursor!,
-        }));
-        expect(await prepare(copy)).toMatchObject({ code: 0, stderr: '' });
-        const check = async (db: NoriClient): Promise<void> => {
-          expect((await db.get('kept'))?.version.term).toBe(2);
-          await db.put('lock', 'v');
-          expect((await db.get('lock'))?.version.term).toBeGreaterThan(abandoned.token.term);
-          if (level < TRANSACTIONS_LEVEL) return;
-          const resumed = db.watch({ key: 'lock', cursor: abandoned.cursor });
-          await expect(resumed.next()).rejects.toMatchObject({ code: 'COMPACTED' });
-        };
-        await withNode(copy, check, binary);
-      }),
-  );
-}
+test.skipIf(lacking(hasReleased(LATEST.commit), 'fetch the full git history (git fetch --unshallow)'))(
+  'the latest release starts on its prepared copy, with versions above those of the abandoned upgrade',
+  OPTIONS,
+  () =>
+    withDirectory(async (dir) => {
+      const binary = await buildReleased(LATEST.commit);
+      const [data, copy] = [join(dir, 'data'), join(dir, 'copy')];
+      await withNode(data, (db) => db.put('kept', 'v'), binary);
+      await cp(data, copy, { recursive: true });
+      const abandoned = await withNode(data, async (db) => ({
+        token: (await db.lock('lock')).token,
+        cursor: (await db.watch({ key: 'lock' }).next()).value!.cursor!,
+      }));
+      expect(await prepare(copy)).toMatchObject({ code: 0, stderr: '' });
+      const check = async (db: NoriClient): Promise<void> => {
+        expect((await db.get('kept'))?.version.term).toBe(2);
+        await db.put('lock', 'v');
+        expect((await db.get('lock'))?.version.term).toBeGreaterThan(abandoned.token.term);
+        const resumed = db.watch({ key: 'lock', cursor: abandoned.cursor });
+        await expect(resumed.next()).rejects.toMatchObject({ code: 'COMPACTED' });
+      };
+      await withNode(copy, check, binary);
+    }),
+);
 
 test('fences the former holder of a lock each time that a copy is used', OPTIONS, () =>
   withDirectory(async (dir) => {

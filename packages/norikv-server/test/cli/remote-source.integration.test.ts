@@ -223,7 +223,7 @@ test('explains a server without the service', async () => {
   await once(server, 'listening');
   const address = `127.0.0.1:${(server.address() as AddressInfo).port}`;
   const failure = await layoutFailure(sessionAt([address], {}));
-  expect(failure?.line).toContain(`UNIMPLEMENTED: ${address} does not support backups: it runs an older release`);
+  expect(failure?.line).toContain(`UNIMPLEMENTED: ${address} is not the client port of a node`);
 });
 
 test('refuses endpoints of two clusters, and another cluster at the same address', SLOW, async () => {

@@ -36,8 +36,6 @@ test('key new writes a private file, key list shows its ID, and no error repeats
     const refused = await norikv([...args, '--data-dir', `${dir}/data`]);
     expect(refused).toMatchObject({ code: 2, stderr: expect.not.stringContaining(key.slice(10, 20)) });
   }
-  const held = launchNode(`${dir}/data`, ['--encryption-key-file', `${dir}/key`, '--hold-feature-level', '10']);
-  await expect(held).rejects.toMatchObject({ code: 2, stderr: expect.stringContaining('remove the hold') });
   expect(existsSync(`${dir}/data`)).toBe(false);
 });
 

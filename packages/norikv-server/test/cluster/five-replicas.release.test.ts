@@ -4,9 +4,7 @@ import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { launch, norikv } from '../cli/norikv.js';
-import { buildReleased } from './released-build.js';
 import { NO_BALLAST, ServerCluster } from './server-cluster.js';
-import { testWith, untilLevel, untilReady } from './upgrade-under-load.js';
 
 const KEYS = Array.from({ length: 200 }, (_, i) => `key${i}`);
 const WAIT = { timeout: 60_000, interval: 500 };
@@ -115,46 +113,4 @@ test('a backup and a recovery keep five replicas, and a smaller restore says tha
   await expect.poll(async () => (await commandOf(restored)('replicas')).text, WAIT).toContain('survives 2');
   await Promise.all([restored.kill(1), restored.kill(2)]);
   expect(await valuesOf(restored)).toEqual(['recovered']);
-});
-
-const RELEASE = '5df5dea6';
-
-testWith(RELEASE)(`an upgrade from ${RELEASE} can be rolled back until a command is used`, LONG, async () => {
-  const binary = await buildReleased(RELEASE);
-  const env = { NORIKV_ZONE: 'a' };
-  const one = await ServerCluster.start({ nodes: 3, binary, env, args: [...NO_BALLAST, '--replication-groups', '4'] });
-  const run = commandOf(one);
-  const roll = async (step: 'upgrade' | 'rollBack', numbers: readonly number[]): Promise<void> => {
-    for (const number of numbers) {
-      await one[step](number);
-      await untilReady(one, number);
-      await putAll(one, `${step} ${number}`);
-    }
-  };
-  const expectRefusals = async (why: string): Promise<void> => {
-    for (const args of [
-      ['replicas', '5'],
-      ['leaders', '--zones', 'a'],
-    ]) {
-      expect(await run(...args)).toMatchObject({ code: 1, stderr: expect.stringContaining(why) });
-    }
-  };
-  await expectRefusals('runs a version without this command');
-  await roll('upgrade', [1, 2]);
-  await expectRefusals('Node n3 runs version 0.6.0');
-  await roll('upgrade', [3]);
-  // These change nothing, so they do not count as a use.
-  for (const args of [['replicas'], ['replicas', '3'], ['leaders', '--zones', '']]) await succeeds(run(...args));
-  expect(await run('replicas', '5')).toMatchObject({ stderr: expect.stringContaining('Nothing was changed') });
-  await roll('rollBack', one.numbers);
-  await roll('upgrade', one.numbers);
-  await expect.poll(() => run('leaders', '--zones', 'a'), WAIT).toMatchObject({ code: 0 });
-  await untilLevel(one, 14);
-
-  await one.kill(3);
-  const old = one.launch(3, { binary });
-  one.expectExit(3);
-  expect((await old.exited).code).toBe(4);
-  await one.startNode(3);
-  expect(await valuesOf(one)).toEqual(['upgrade 3']);
 });

@@ -8,16 +8,14 @@ import { sleep } from 'nori-testkit';
 import { afterAll, expect, test } from 'vitest';
 import { skipping } from '../../../../test/support/prerequisites.js';
 import { norikv } from '../cli/norikv.js';
-import { buildReleased, hasReleased, RELEASES } from './released-build.js';
 import { NO_BALLAST, ServerCluster } from './server-cluster.js';
 
 const WAIT = { timeout: 90_000, interval: 100 };
 const KEYS = 1_600;
-const OLDER = RELEASES.findLast(({ level }) => level < 13).commit;
 
 const root = mkdtempSync(join(tmpdir(), 'norikv-volumes-'));
 const mount = (dir) => spawnSync('mount', ['-t', 'tmpfs', '-o', 'size=512m', 'tmpfs', dir]).status === 0;
-const canRun = hasReleased(OLDER) && mount(root) && spawnSync('umount', [root]).status === 0;
+const canRun = mount(root) && spawnSync('umount', [root]).status === 0;
 if (!canRun) rmSync(root, { recursive: true });
 const volumes = [1, 2, 3, 'larger'].map((name) => join(root, `${name}`));
 
@@ -26,11 +24,10 @@ afterAll(() => {
   rmSync(root, { recursive: true, force: true });
 });
 
-test.skipIf(skipping(!canRun, 'run as root on Linux, to mount a tmpfs, in a clone with the full history'))(
-  'a node catches up on a volume that is 80 % full, despite a crash and an attempted rollback (rule 25)',
+test.skipIf(skipping(!canRun, 'run as root on Linux, to mount a tmpfs'))(
+  'a node catches up on a volume that is 80 % full, despite a crash (rule 25)',
   { timeout: 400_000 },
   async () => {
-    const binary = await buildReleased(OLDER);
     for (const volume of volumes) {
       mkdirSync(volume);
       expect(mount(volume)).toBe(true);
@@ -63,8 +60,6 @@ test.skipIf(skipping(!canRun, 'run as root on Linux, to mount a tmpfs, in a clon
     await expect.poll(() => get('/health'), WAIT).toContain('REPLICA_EMPTIED');
     expect(await count()).toBe(KEYS);
     await cluster.kill(3);
-    const refusal = await cluster.launch(3, { binary }).exited;
-    expect(refusal).toMatchObject({ code: 4, log: expect.stringContaining('written by another version') });
     await cluster.startNode(3);
     await expect.poll(() => run('status', '--safe-to-stop', 'n1'), WAIT).toBe(0);
     expect(await count()).toBe(KEYS);

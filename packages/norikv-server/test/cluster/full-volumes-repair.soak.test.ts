@@ -8,22 +8,18 @@ import { sleep } from 'nori-testkit';
 import { afterAll, expect, test } from 'vitest';
 import { skipping } from '../../../../test/support/prerequisites.js';
 import { norikv } from '../cli/norikv.js';
-import { buildReleased, hasReleased, RELEASES } from './released-build.js';
 import { ServerCluster } from './server-cluster.js';
 
 const MIB = 2 ** 20;
 const WAIT = { timeout: 120_000, interval: 200 };
 const SIZES = ['--history-mb', '2', '--memtable-mb', '4', '--log-segment-mb', '4', '--ballast-mb', '4'];
 /** The only release that stores entries in the room of a snapshot. */
-const OLDER = RELEASES.find(({ level }) => level === 13).commit;
 
 const root = mkdtempSync(join(tmpdir(), 'norikv-volumes-'));
 const mount = (dir) => spawnSync('mount', ['-t', 'tmpfs', '-o', 'size=512m', 'tmpfs', dir]).status === 0;
-const canRun = hasReleased(OLDER) && mount(root) && spawnSync('umount', [root]).status === 0;
+const canRun = mount(root) && spawnSync('umount', [root]).status === 0;
 if (!canRun) rmSync(root, { recursive: true });
-const withVolume = test.skipIf(
-  skipping(!canRun, 'run as root on Linux, to mount a tmpfs, in a clone with the full history'),
-);
+const withVolume = test.skipIf(skipping(!canRun, 'run as root on Linux, to mount a tmpfs'));
 const volumes = [];
 
 afterAll(() => {
@@ -65,14 +61,14 @@ const start = async (snapshotMibPerS = 8) => {
   };
   /** Makes the volume 80 % full. */
   const shrink = () => resize(volume, spaceOf(volume).usedMib / 0.8);
-  const emptyByDamage = async (options) => {
+  const emptyByDamage = async () => {
     await cluster.kill(3);
     for (const name of readdirSync(volume, { recursive: true }).filter((each) => each.endsWith('.sst'))) {
       const bytes = readFileSync(join(volume, name));
       if (bytes.length > MIB) writeFileSync(join(volume, name), bytes.fill(0, MIB / 2, MIB / 2 + 8));
     }
     shrink();
-    cluster.launch(3, options);
+    cluster.launch(3);
     await expect.poll(health, WAIT).toContain('REPLICA_EMPTIED');
     expect(await isReady()).toBe(false);
   };
@@ -94,29 +90,6 @@ withVolume(
     cluster.launch(3);
     await healed().finally(() => stop.abort());
     await writing;
-    expect(await run('check')).toBe(0);
-  },
-);
-
-withVolume(
-  'a replica that release 0.6.0 left with a volume full of log heals (rule 25)',
-  { timeout: 400_000 },
-  async () => {
-    const binary = await buildReleased(OLDER);
-    const { cluster, run, write, health, healed, volume, emptyByDamage } = await start(4);
-    // The copy begins seconds before `/health` reports the emptying. It cannot finish on a volume of its own size.
-    const shrinkOnceEmpty = async () => {
-      await expect.poll(() => spaceOf(volume).usedMib, WAIT).toBeLessThan(40);
-      resize(volume, 48);
-    };
-    await Promise.all([emptyByDamage({ binary }), shrinkOnceEmpty()]);
-    await write('kept:', 512);
-    await expect.poll(health, WAIT).toMatch(/REPLICA_EMPTIED.*Cannot store an incoming snapshot/s);
-    await cluster.kill(3);
-    resize(volume, 64);
-    expect(spaceOf(volume).freeMib).toBeLessThan(48);
-    cluster.launch(3);
-    await healed();
     expect(await run('check')).toBe(0);
   },
 );

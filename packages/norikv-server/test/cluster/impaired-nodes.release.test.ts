@@ -1,11 +1,8 @@
 import { expect, onTestFinished, test } from 'vitest';
-import { lacking } from '../../../../test/support/prerequisites.js';
 import { hostOf } from '../../src/domain/cluster/hosts.js';
-import { buildReleased, hasReleased } from './released-build.js';
 import { NO_BALLAST, ServerCluster } from './server-cluster.js';
 
 /** The last release without probes. */
-const RELEASE = '5b7106a6';
 const KEYS = Array.from({ length: 24 }, (_, i) => `key${i}`);
 const OPTIONS = { timeout: 300_000 };
 const POLL = { timeout: 90_000, interval: 200 };
@@ -52,16 +49,3 @@ test.each([
   }
   expect(await health(2)).toContain('PEER_UNREACHABLE');
 });
-
-test.skipIf(lacking(hasReleased(RELEASE), 'fetch the full git history'))(
-  'an upgraded node steps aside without a link to an older one',
-  OPTIONS,
-  async () => {
-    const { cluster, leaders, health } = await start('spread', { binary: await buildReleased(RELEASE) });
-    for (const number of [1, 3]) await cluster.upgrade(number);
-    await expect.poll(leaders, POLL).toEqual(['n1', 'n2', 'n3']);
-    cluster.link(1, 2).mode = 'cut';
-    await expect.poll(leaders, POLL).not.toContain('n1');
-    await expect.poll(() => health(1), POLL).toContain('no link to node n2');
-  },
-);

@@ -1,13 +1,9 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { FaultProxy } from 'nori-testkit';
-import type { NoriClient } from 'norikv-client';
 import { NoriClient as WebClient } from 'norikv-client/web';
 import { expect, onTestFinished, test } from 'vitest';
-import { lacking } from '../../../../test/support/prerequisites.js';
-import { buildReleased, connectReleased, hasReleased } from './released-build.js';
 import { NO_BALLAST, ServerCluster } from './server-cluster.js';
 
-const RELEASE = 'b23aef0';
 const KEY = 'lock';
 const WAIT = { timeout: 60_000 };
 const TEST_MS = 400_000;
@@ -60,45 +56,6 @@ test(
       ['CLIENT_CLOSED', 'CLIENT_CLOSED'],
       [2, 3, 4, 5, 6, 7],
     ]);
-  },
-  TEST_MS,
-);
-
-test.skipIf(lacking(hasReleased(RELEASE), 'fetch the full git history'))(
-  'old and new SDKs take turns before, during and after an upgrade',
-  async () => {
-    const binary = await buildReleased(RELEASE);
-    const cluster = await start(binary);
-    const old = await connectReleased<NoriClient>(binary, [cluster.rpc(1)]);
-    onTestFinished(() => old.close());
-    const clients = [old, await cluster.client(), await cluster.client(), await webClient(cluster)];
-    let [holders, holdersMax] = [0, 0];
-    const takeTurn = async (db: (typeof clients)[number]): Promise<void> => {
-      const lock = await db.lock(KEY, { ttlMs: 20_000 });
-      holdersMax = Math.max(holdersMax, ++holders);
-      await sleep(30);
-      holders--;
-      await lock.release();
-    };
-    /** All clients contend, at least once, until the work is done. */
-    const contendDuring = async (work: Promise<unknown>, contenders = clients): Promise<void> => {
-      let isDone = false;
-      const loops = contenders.map(async (db) => {
-        do await takeTurn(db);
-        while (!isDone);
-      });
-      await Promise.all([work.finally(() => (isDone = true)), ...loops]);
-    };
-    await contendDuring(cluster.upgrade(1, ['--hold-feature-level', '6']));
-    await contendDuring(cluster.upgrade(2).then(() => cluster.upgrade(3)));
-    await contendDuring(sleep(1_500).then(async () => expect(await waitersOf(cluster)).toEqual([0, 0, 0])));
-    await contendDuring(cluster.upgrade(1).then(() => untilWaiters(cluster, 2)));
-    // The queue is never empty, and the old SDK still gets the lock.
-    await contendDuring(
-      untilWaiters(cluster, 2).then(() => takeTurn(old)),
-      clients.slice(1),
-    );
-    expect(holdersMax).toBe(1);
   },
   TEST_MS,
 );

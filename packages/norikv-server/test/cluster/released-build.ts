@@ -8,7 +8,10 @@ import { fileURLToPath } from 'node:url';
 import { build, version as ESBUILD_VERSION, type Plugin } from 'esbuild';
 import type { NoriClient } from 'norikv-client';
 
-export { hasReleased, RELEASES } from '../../../../scripts/releases.mjs';
+import { hasReleased, RELEASES } from '../../../../scripts/releases.mjs';
+
+export { hasReleased, RELEASES };
+export const LATEST = RELEASES.at(-1)!;
 
 const ROOT = fileURLToPath(new URL('../../../../', import.meta.url));
 /** Here the builds find their third-party packages, because the root package depends on all that any package needs. */
@@ -16,6 +19,7 @@ const CACHE = join(ROOT, 'node_modules/.cache/norikv-released');
 
 export interface Release {
   readonly commit: string;
+  readonly version: string;
   /** The highest feature level that it supports. */
   readonly level: number;
 }
@@ -46,13 +50,31 @@ export const buildReleased = async (commit: string): Promise<string> => {
   return binary;
 };
 
+/** What the simulation needs of the latest release, by source file. */
+const SIMULATED = {
+  'norikv-server/src/node.ts': 'startNodeOn',
+  'norikv-server/src/adapters/requests/readiness.ts': 'Readiness',
+  'norikv-server/src/adapters/rpc/client-port.ts': 'ClientPort',
+  'norikv-server/src/adapters/telemetry/request-metrics.ts': 'RequestMetrics',
+  'norikv-server/src/core/state-machine/group-state-machine.ts': 'GroupStateMachine',
+  'norikv-server/src/wiring/listeners.ts': 'createAccess',
+  'nori-raft/src/tcp-transport.ts': 'TcpTransport',
+};
+
+/** @returns the module of the latest release that exports {@link SIMULATED} */
+export const buildReleasedNode = async (): Promise<string> =>
+  join(dirname(await buildReleased(LATEST.commit)), 'node.js');
+
 const bundle = async (commit: string, sources: string, outdir: string): Promise<void> => {
   const archive = execFileSync('git', ['-C', ROOT, 'archive', commit, 'packages'], { maxBuffer: 1 << 28 });
   execFileSync('tar', ['-x', '-C', sources], { input: archive });
   const packages = join(sources, 'packages');
   writeFileSync(join(outdir, 'package.json'), '{ "type": "module" }\n');
+  const exports = Object.entries(SIMULATED).map(([file, name]) => `export { ${name} } from './${file}';`);
+  writeFileSync(join(packages, 'node.ts'), exports.join('\n'));
   await build({
     entryPoints: {
+      ...(commit === LATEST.commit && { node: join(packages, 'node.ts') }),
       cli: join(packages, 'norikv-server/src/cli/main.ts'),
       client: join(packages, 'norikv-client/src/index.ts'),
       raft: join(packages, 'nori-raft/src/index.ts'),

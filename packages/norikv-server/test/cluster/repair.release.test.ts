@@ -235,14 +235,14 @@ describe('three nodes', () => {
     });
   });
 
-  test('a replica keeps applying while its sources are too old, and resumes after a failed copy', async () => {
+  test('a replica keeps applying while its sources refuse, and resumes after a failed copy', async () => {
     const [stored] = (await cluster.store(1)) as [StoredKey];
     const [node] = cluster.nodes as [DamagedNode];
-    let fault: 'older' | 'lost' | undefined = 'older';
+    let fault: 'refused' | 'lost' | undefined = 'refused';
     intercept(node, ({ kind }) => {
-      if (fault === 'older') throw new NodeError('UNIMPLEMENTED', 'Unknown method.');
+      if (fault === 'refused') throw new NodeError('UNAVAILABLE', 'The node is starting.');
       if (fault !== 'lost' || kind !== 'read') return;
-      fault = 'older';
+      fault = 'refused';
       throw new NodeError('UNAVAILABLE', 'The connection ended.');
     });
     const applies = async (): Promise<void> => {
@@ -251,7 +251,7 @@ describe('three nodes', () => {
       await eventually(() => expect(node.read(fresh)).toEqual(fresh.value), WAIT);
     };
     await damage(node, stored);
-    const waiting = { state: 'waiting', reason: expect.stringContaining('node n2 runs a release without repair') };
+    const waiting = { state: 'waiting', reason: expect.stringContaining('node n2 does not respond') };
     await eventually(() => expect(node.repair.damaged[0]).toMatchObject(waiting), WAIT);
     await applies();
     fault = 'lost';

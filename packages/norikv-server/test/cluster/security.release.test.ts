@@ -19,12 +19,10 @@ import { initCaDirectory, writeNodeDirectory } from '../../src/adapters/pki/ca-d
 import { rotate } from '../../src/adapters/pki/rotation.js';
 import { ENTRY, NodeProcess } from '../node-process.js';
 import { expectLinearizable, historyOf } from './checker.js';
-import { buildReleased, hasReleased } from './released-build.js';
 import { NO_BALLAST, ServerCluster, textOf, type View } from './server-cluster.js';
 import { freshValue, type KvClient, Observations, StoreClient } from './store-client.js';
 
 /** The last release without TLS. */
-const RELEASE = 'd8ed619';
 const [KEY, VALUE] = ['secret-key-', 'secret-value-'];
 const CALLERS = 4;
 const TIMEOUT_MS = 60_000;
@@ -155,8 +153,6 @@ beforeAll(async () => {
     nodes: 3,
     args: [...NO_BALLAST, '--replication-groups', '4'],
     clientProxies: true,
-    // Without the git history, this build runs the plaintext phase too.
-    binary: hasReleased(RELEASE) ? await buildReleased(RELEASE) : undefined,
     onBytes: (link, bytes) => {
       proxiedBytes[link] += bytes.length;
       if (bytes.includes(KEY)) seen.add(`${link} key`);

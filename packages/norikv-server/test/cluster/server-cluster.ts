@@ -389,8 +389,13 @@ export class ServerCluster {
 
   /** Stops a node with SIGTERM and restarts it with this build, and with extra arguments. */
   async upgrade(number: number, args: readonly string[] = []): Promise<void> {
-    this.#upgraded.set(number, args);
+    this.install(number, args);
     await this.#stopAndStart(number);
+  }
+
+  /** Makes the node's next process run this build. */
+  install(number: number, args: readonly string[] = []): void {
+    this.#upgraded.set(number, args);
   }
 
   /** Undoes {@link ServerCluster.upgrade}. */

@@ -13,7 +13,6 @@ const ACCOUNTS = Array.from({ length: 12 }, (_, i) => `account/${i}`);
 const INCREMENTS = 20;
 
 const text = (bytes: Uint8Array | undefined): string => Buffer.from(bytes ?? []).toString();
-const base64 = (key: string): string => Buffer.from(key).toString('base64');
 const range = (from: number, count: number): number[] => Array.from({ length: count }, (_, i) => from + i);
 
 export class UpgradeFeatures {
@@ -32,29 +31,23 @@ export class UpgradeFeatures {
     await Promise.all(EXPIRING.map((key) => this.#released.put(key, key, { ttlMs: HOUR_MS })));
   }
 
-  /**
-   * Reads with both clients, and through every node. Only an old node may leave out the expiry.
-   * @param oldLevel the feature level of the old nodes, if any remain
-   */
-  async expectExpiring(oldLevel?: number): Promise<void> {
+  /** Reads with both clients, and through every node. */
+  async expectExpiring(): Promise<void> {
     for (const client of [this.#released, this.#client]) {
       const entries = [...(await client.getMany(EXPIRING)), ...(await Promise.all(EXPIRING.map((k) => client.get(k))))];
       expect(entries.map((entry) => text(entry?.value))).toEqual([...EXPIRING, ...EXPIRING]);
-      if (client !== this.#client) continue;
       for (const { expiresAtMs } of entries.map((entry) => entry!)) {
-        if (oldLevel !== undefined && expiresAtMs === undefined) continue;
         expect(expiresAtMs! - HOUR_MS).toBeGreaterThanOrEqual(this.#createdAtMs);
         expect(expiresAtMs! - HOUR_MS).toBeLessThanOrEqual(Date.now());
       }
     }
-    // Nodes of level 1 do not forward.
-    for (const number of oldLevel === 1 ? [] : this.#cluster.numbers) {
+    for (const number of this.#cluster.numbers) {
       const get = async (key: string) => (await fetch(`${this.#cluster.http(number)}/kv/${key}`)).text();
       await expect.poll(() => Promise.all(EXPIRING.map(get)), { timeout: 60_000 }).toEqual(EXPIRING);
     }
   }
 
-  /** Keys-only scans, counts and prefix deletes work through every node, although old ones ignore their fields. */
+  /** Keys-only scans, counts and prefix deletes work through every node. */
   async expectKeyRanges(): Promise<void> {
     const prefix = 'range/';
     const keys = range(10, 12).map((i) => new TextEncoder().encode(`${prefix}${i}`));
@@ -74,28 +67,6 @@ export class UpgradeFeatures {
     }
   }
 
-  /** Transactions and watches are refused, whether the SDK or the caller chooses the node. */
-  async expectUnimplemented(): Promise<void> {
-    const codeOf = (call: Promise<unknown>) => call.then(String, ({ code }) => code);
-    const calls = COUNTERS.flatMap((key) => [this.#client.increment(key), this.#client.txn({ reads: [key] })]);
-    const watches = COUNTERS.map((key) => this.#client.watch({ key })[Symbol.asyncIterator]().next());
-    expect(new Set(await Promise.all([...calls, ...watches].map(codeOf)))).toEqual(new Set(['UNIMPLEMENTED']));
-    for (const number of this.#cluster.numbers) {
-      const txn = async (): Promise<number> => {
-        const response = await fetch(`http://${this.#cluster.rpc(number)}/norikv.v1.Kv/Txn`, {
-          method: 'POST',
-          headers: { 'content-type': 'application/json' },
-          body: JSON.stringify({ writes: [{ kind: 'KIND_PUT', key: base64(COUNTERS[0]!) }] }),
-        });
-        await response.text();
-        return response.status;
-      };
-      // In the Connect protocol, both statuses mean `unimplemented`.
-      await expect.poll(txn, { timeout: 60_000 }).toBeOneOf([404, 501]);
-    }
-    expect(await this.#client.getMany(COUNTERS)).toEqual(COUNTERS.map(() => undefined));
-  }
-
   /** Increments all counters concurrently, while the released client writes other keys. @param round from 0 */
   async count(round: number): Promise<void> {
     const expected = range(round * INCREMENTS + 1, INCREMENTS);
@@ -112,7 +83,7 @@ export class UpgradeFeatures {
 
   /**
    * Both clients transfer between groups under one lock, so that either build coordinates, takes part and queues
-   * waiters. Then each sees the expiry events of the other's keys. The release must have feature level 10.
+   * waiters. Then each sees the expiry events of the other's keys.
    */
   async transferAndExpire(): Promise<void> {
     const clients = [this.#client, this.#released as NoriClient];

@@ -1,9 +1,7 @@
-// The rolling upgrade from the oldest release, and the rollbacks to the oldest and the latest.
-import { RELEASES } from './released-build.js';
-import { testCompression } from './upgrade-compression.js';
-import { testRollback, testUpgrade } from './upgrade-under-load.js';
+// The rollback to the latest release, and the full stops of that and of the oldest one.
+import { LATEST, RELEASES } from './released-build.js';
+import { testFullStop, testRollback } from './upgrade-under-load.js';
 
-testUpgrade(RELEASES[0]!);
-testRollback(RELEASES[0]!);
-testRollback(RELEASES.at(-1)!);
-testCompression(RELEASES.at(-1)!);
+testRollback();
+testFullStop(LATEST);
+testFullStop(RELEASES[0]!);

@@ -46,12 +46,9 @@ const ledGroups = async () => (await healthOf(node)).workers.map((worker) => wor
 const workerDirs = () => readdirSync(dir.path).filter((name) => name.startsWith('worker-'));
 const readiness = async () => (await fetchText(`${node.http}/readyz`)).text;
 
-test('a held feature level keeps the node at one worker, and health says so', async () => {
-  await start(3, ['--hold-feature-level', '8']);
+test('one worker needs no directory of its own', async () => {
+  await start(1);
   await writeAll('a');
-  const { ready, workers } = await healthOf(node);
-  expect([ready, ...workers.map(({ state }) => state)]).toEqual([true, 'running', 'waiting', 'waiting']);
-  expect(workers[1].detail).toContain('without the setting hold-feature-level');
   expect([await node.stop(), workerDirs()]).toEqual([0, []]);
 }, 60_000);
 

@@ -5,12 +5,9 @@ import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { NoriClient } from 'norikv-client';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { lacking } from '../../../../test/support/prerequisites.js';
 import { norikv } from '../cli/norikv.js';
-import { buildReleased, hasReleased } from './released-build.js';
 import { NO_BALLAST, ServerCluster } from './server-cluster.js';
 
-const RELEASE = 'b23aef0';
 const GROUPS = 12;
 const CALLERS = 8;
 const WAIT = { timeout: 120_000, interval: 1000 };
@@ -94,16 +91,13 @@ const expectWritten = async (ids, written) => {
   expect(expected.filter((key) => !keys.has(key))).toEqual([]);
 };
 
-const lacksHistory = lacking(hasReleased(RELEASE), 'fetch the full git history');
-
-describe.skipIf(lacksHistory)('a cluster with workers', { timeout: 400_000, sequential: true }, () => {
+describe('a cluster with workers', { timeout: 400_000, sequential: true }, () => {
   beforeAll(async () => {
     const args = [...NO_BALLAST, '--memory-budget', '1200MiB', '--replication-groups', String(GROUPS)];
     cluster = await ServerCluster.create({ nodes: FOUNDERS.length, plain: true, args });
     await norikv(['cert', 'init', '--certs-dir', inDir('certs')]);
     for (const id of ALL) await norikv(['cert', 'node', id, '127.0.0.1', '--certs-dir', inDir('certs')]);
-    const binary = await buildReleased(RELEASE);
-    await Promise.all(FOUNDERS.map((id) => start(id, undefined, { binary })));
+    await Promise.all(FOUNDERS.map((id) => start(id)));
     client = await connect(FOUNDERS);
     load.callers = load.written.map((_, caller) => call(caller).catch((error) => load.failures.push(error)));
   }, 120_000);
@@ -114,9 +108,8 @@ describe.skipIf(lacksHistory)('a cluster with workers', { timeout: 400_000, sequ
     await cluster?.close();
   });
 
-  test('gets its workers when the last node is upgraded', async () => {
+  test('gets its workers by a rolling restart', async () => {
     await restart('n1', 3);
-    expect((await statusOf('n1')).workers.map(({ state }) => state)).toEqual(['running', 'waiting', 'waiting']);
     await restart('n2', 3);
     await restart('n3', 3);
     await balanced(FOUNDERS, 3);

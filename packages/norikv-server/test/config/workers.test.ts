@@ -98,12 +98,12 @@ test.each(['9000-9011', '"9000 - 9011"', '9000–9011', '９０００-９０１�
   },
 );
 
-test('by default up to three members have one Raft group, unless a hold would prevent its split', async () => {
+test('by default up to three members have one Raft group', async () => {
   const groupsOf = async (flags) => (await load(flags)).config.replicationGroups;
-  for (const small of [{}, hosts(3), { workers: 3, 'memory-budget': '4GiB' }, { 'hold-feature-level': 12 }]) {
+  for (const small of [{}, hosts(3), { workers: 3, 'memory-budget': '4GiB' }, { 'hold-feature-level': 14 }]) {
     expect(await groupsOf(small)).toBe(1);
   }
-  for (const other of [hosts(4), { workers: 2, ...hosts(2) }, { workers: 'auto' }, { 'hold-feature-level': 11 }]) {
+  for (const other of [hosts(4), { workers: 2, ...hosts(2) }, { workers: 'auto' }]) {
     expect(await groupsOf(other)).toBe(24);
   }
 });

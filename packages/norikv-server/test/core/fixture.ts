@@ -15,7 +15,6 @@ import { Router } from '../../src/core/requests/router.js';
 import { KvService } from '../../src/core/service/kv-service.js';
 import type { Store } from '../../src/core/store/store.js';
 import { CrossGroupTxns } from '../../src/core/txn/cross-group-txns.js';
-import { FEATURE_LEVEL } from '../../src/domain/cluster/features.js';
 import { evenRanges, type GroupId, SHARD_COUNT } from '../../src/domain/cluster/groups.js';
 import type { Version } from '../../src/domain/kv/version.js';
 import type { NodeError } from '../../src/domain/node-error.js';
@@ -82,8 +81,6 @@ export interface FixtureOptions extends Partial<StoreSettings> {
   readonly absent?: readonly number[];
   /** The number of groups that the shards are routed to. Default: one for each */
   readonly groupCount?: number;
-  /** The cluster's feature level. Default: that of this build */
-  readonly level?: number;
 }
 
 /** A cluster with one running node, whose replica IDs the test chooses. */
@@ -94,7 +91,7 @@ export const clusterOf = (
 ): StoreCluster => ({
   transport: () => transport,
   onLeadersChanged: () => {},
-  level: () => FEATURE_LEVEL,
+  baseLevel: AT_BASE_LEVEL,
   placement: {
     expectedLeader: () => undefined,
     clientAddressOf: () => undefined,
@@ -118,7 +115,6 @@ export const openFixture = async (options: FixtureOptions = {}): Promise<Fixture
     signal,
     replayMonitor,
     groupCount = SHARD_COUNT,
-    level = FEATURE_LEVEL,
     ...others
   } = options;
   const { fs = new MemoryFileSystem(), clock = systemClock, meter = noopMeter, ...settings } = others;
@@ -140,7 +136,7 @@ export const openFixture = async (options: FixtureOptions = {}): Promise<Fixture
       signal,
       replayMonitor,
     },
-    { ...clusterOf(replicaIdOf, transport, absent), level: () => level },
+    clusterOf(replicaIdOf, transport, absent),
   );
   return { ...opened, fs, ...(await serviceOf(opened.store, clock, groupCount)) };
 };
@@ -167,7 +163,7 @@ export const locatorOf = (
 };
 
 export const locksOf = (store: Store, clock: StoreEnvironment['clock']): LockService =>
-  new LockService({ store, clock, meter: noopMeter, features: ALL_FEATURES, level: () => FEATURE_LEVEL });
+  new LockService({ store, clock, meter: noopMeter });
 
 const serviceOf = async (store: Store, clock: StoreEnvironment['clock'], groupCount: number) => {
   const unused = () => {
@@ -185,7 +181,6 @@ const serviceOf = async (store: Store, clock: StoreEnvironment['clock'], groupCo
     store,
     peers: ALONE,
     leaders: alone.leaders,
-    features: ALL_FEATURES,
     locks: locksOf(store, clock),
     watch: unused,
     decommission: unused,
@@ -305,11 +300,4 @@ export const scanAll = async (node: KvNode, options: Partial<ScanQuery> = {}): P
   return found;
 };
 
-/** The gate of a cluster that already has the highest feature level. */
-export const ALL_FEATURES = {
-  requireCrossShard: () => undefined,
-  requireViews: () => undefined,
-  requireExpiries: () => undefined,
-  requireTransactions: () => undefined,
-  allowReadOnlyTransactions: () => undefined,
-};
+export const AT_BASE_LEVEL = { isOpen: () => true, awaitOpen: async () => undefined };

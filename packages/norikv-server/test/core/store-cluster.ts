@@ -5,13 +5,13 @@ import { inlineExecutor } from 'nori-lsm';
 import { noopMeter } from 'nori-observe';
 import { MemoryNodeNetwork, type PeerTransport } from 'nori-raft';
 import { VirtualClock } from 'nori-testkit';
-import { FEATURE_LEVEL } from '../../src/domain/cluster/features.js';
 import type { GroupId } from '../../src/domain/cluster/groups.js';
 import type { MemoryLimits } from '../../src/domain/memory-limits.js';
 import type { NodeError } from '../../src/domain/node-error.js';
 import { silentLogger } from '../../src/ports/logger.js';
 import type { Placement } from '../../src/ports/placement.js';
 import { type OpenedStore, openStore, type StoreSettings } from '../../src/wiring/store.js';
+import { AT_BASE_LEVEL } from './fixture.js';
 import { localTime } from './local-time.js';
 
 export const MIB = 1024 * 1024;
@@ -22,7 +22,6 @@ export interface TrackedWrite {
 }
 
 export class StoreCluster {
-  level = FEATURE_LEVEL;
   /** Overrides the settings of the nodes that start from now on. */
   settings: Partial<StoreSettings> = {};
   memoryLimits: MemoryLimits | undefined;
@@ -98,7 +97,7 @@ export class StoreCluster {
         transport: () => this.#transport(nodeId),
         placement: this.#placement(nodeId),
         onLeadersChanged: () => {},
-        level: () => this.level,
+        baseLevel: AT_BASE_LEVEL,
         keepLogMs: 300_000,
       },
     );

@@ -48,27 +48,30 @@ export const recordAppliesIn = (log: AppliedLog | undefined): void => {
   recording = log;
 };
 
-const { apply } = GroupStateMachine.prototype;
-GroupStateMachine.prototype.apply = function (...args) {
-  const [entry, entryTimeMs, format, commands, storage, effects, ...rest] = args;
-  // The replay of a backup has no effect sink.
-  if (!recording || !effects) return apply.apply(this, args);
-  const staged: TextChange[] = [];
-  const reported: string[] = [];
-  const sink: EffectSink = {
-    stage: (position, record) => {
-      for (const { key } of record?.expired ?? []) reported.push(textOf(key));
-      effects.stage(position, record);
-    },
+export const recordAppliesOf = ({ prototype }: typeof GroupStateMachine): void => {
+  const { apply } = prototype;
+  prototype.apply = function (...args) {
+    const [entry, entryTimeMs, format, commands, storage, effects, ...rest] = args;
+    // The replay of a backup has no effect sink.
+    if (!recording || !effects) return apply.apply(this, args);
+    const staged: TextChange[] = [];
+    const reported: string[] = [];
+    const sink: EffectSink = {
+      stage: (position, record) => {
+        for (const { key } of record?.expired ?? []) reported.push(textOf(key));
+        effects.stage(position, record);
+      },
+    };
+    const results = apply.call(this, entry, entryTimeMs, format, commands, tap(storage, entry, staged), sink, ...rest);
+    const { group, index } = entry;
+    const observed = { index, format, timeMs: this.timeMs, staged, reported, ...keysOf(commands) };
+    const log = recording.inTerm(entry.term);
+    log.addRequests(entry, commands, results);
+    log.add(group, { ...observed, ...stepsOf(entry, commands, results, this.txns) });
+    return results;
   };
-  const results = apply.call(this, entry, entryTimeMs, format, commands, tap(storage, entry, staged), sink, ...rest);
-  const { group, index } = entry;
-  const observed = { index, format, timeMs: this.timeMs, staged, reported, ...keysOf(commands) };
-  const log = recording.inTerm(entry.term);
-  log.addRequests(entry, commands, results);
-  log.add(group, { ...observed, ...stepsOf(entry, commands, results, this.txns) });
-  return results;
 };
+recordAppliesOf(GroupStateMachine);
 
 const keysOf = (commands: readonly Command[]): Pick<ObservedEntry, 'named' | 'deleted' | 'swept'> => {
   const writes = commands.flatMap(({ operations, txn }) => [...operations, ...(txn?.writes ?? [])]);

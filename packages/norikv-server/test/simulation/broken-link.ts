@@ -1,6 +1,5 @@
 // One link between two nodes is down for long, while all other links work.
 import type { Rng } from 'nori-testkit';
-import { PEER_METHOD } from '../../src/ports/peer-calls.js';
 import type { StartedParts } from '../../src/wiring/services.js';
 import { expectUnreadyWithoutLeader } from './readiness.js';
 import type { Simulation } from './simulation.js';
@@ -9,22 +8,6 @@ import type { Simulation } from './simulation.js';
 const PROGRESS_MS = 15_000;
 /** The watches must deliver what was written in this time after the link broke. */
 const WRITING_MS = 3000;
-
-/** A node's probes fail as if its peers, by default all, ran an older release. */
-export const refuseProbes = ({ cluster }: StartedParts, isOlder = (_nodeId: string) => true): void => {
-  const calls = cluster!.calls!;
-  const call = calls.call.bind(calls);
-  calls.call = (nodeId, method, body, timeoutMs) => {
-    if (method !== PEER_METHOD.placement || !isOlder(nodeId)) return call(nodeId, method, body, timeoutMs);
-    // The name of the RPC becomes one that the callee does not know.
-    return call(
-      nodeId,
-      method,
-      Buffer.from(Buffer.from(body).toString('latin1').replace('Probe', 'Later'), 'latin1'),
-      timeoutMs,
-    );
-  };
-};
 
 /** A node probes its links, but keeps its leaderships beside a missing one. */
 export const keepLeading = ({ opened }: StartedParts): void => {
@@ -40,8 +23,7 @@ export const linkBroken = async (sim: Simulation, rng: Rng): Promise<void> => {
   const [from, to] = ends;
   const isBothWays = rng.chance(0.5);
   // Otherwise the leaders would leave the ends of the link, and the watches would need no relay.
-  const keepLeaders = rng.chance(0.5) ? refuseProbes : keepLeading;
-  for (const { parts } of sim.nodes) keepLeaders(parts!);
+  for (const { parts } of sim.nodes) keepLeading(parts!);
   const watchers = [...ends, ...ends].map((nodeId) => sim.transactions!.newWatcher(nodeId, rng.fork()));
   await Promise.all(watchers.slice(0, 2).map((watcher) => watcher.catchUp(PROGRESS_MS, 'before the link breaks')));
 

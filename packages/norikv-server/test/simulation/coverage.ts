@@ -32,8 +32,8 @@ const REQUIRED = {
   },
   keySamples: { common: ['keys sampled'], rare: ['sample lacked a member'] },
   scanPeers: {
-    common: ['part by an older peer', 'exact entries checked', 'exact count checked', 'prefix deleted'],
-    rare: ['keys forwarded to an older peer', 'count forwarded to an older peer'],
+    common: ['exact entries checked', 'exact count checked', 'prefix deleted'],
+    rare: [],
   },
   corruption: {
     common: ['replica repaired', 'check passed'],
@@ -93,7 +93,11 @@ const REQUIRED = {
   txnRetries: { common: ['transaction repeated'], rare: [] },
   txnPerShard: { common: [], rare: ['overtaken writes completed'] },
   txnShortHistory: { common: ['change checked'], rare: ['watch compacted'] },
-  txnUpgrade: { common: ['node upgraded'], rare: ['hold released', 'transaction committed', 'change checked'] },
+  upgradeFullStop: {
+    common: ['node upgraded'],
+    rare: ['upgrade refused', 'upgraded together', 'upgraded without a member'],
+  },
+  txnUpgrade: { common: ['node upgraded'], rare: ['node rolled back', 'transaction committed', 'change checked'] },
   txnCorruption: { common: ['change checked'], rare: ['effect records corrupted', 'replica repaired'] },
   txnExpiries: {
     common: ['expired by a sweep', 'read after an event'],
@@ -145,7 +149,7 @@ const REQUIRED = {
     common: ['snapshot read'],
     rare: ['snapshot outlived a replica', 'prefix snapshot read', 'prefix snapshot without other groups'],
   },
-  viewUpgrade: { common: ['snapshot read'], rare: ['view refused by an older cluster'] },
+  viewUpgrade: { common: ['snapshot read'], rare: [] },
   greedy: {
     common: ['waited for operations', 'waited for responses', 'stalled client disconnected'],
     rare: ['waited for requests', 'refused as overloaded'],
@@ -156,7 +160,6 @@ const REQUIRED = {
     rare: [
       ...(['crash while emptied', 'source lost while emptied', 'one-way link while emptied'] as const),
       ...(['other fault while emptied', 'started emptied', 'report requested twice'] as const),
-      'keys kept for an older member',
     ],
   },
   emptiedUnderLoad: {

@@ -237,25 +237,13 @@ const LOCK_MUTANTS: readonly DirectedMutant[] = [
     'poll-ignores-the-key',
     locks('a put has shortened'),
     'A poll does not update what the queue knows of the key.',
-    patch('core/locks/lock-queue', 'this.#observe(state);', ''),
+    patch('core/locks/lock-queue', 'this.#usedMs = nowMs;\n    this.#state = state;', 'this.#usedMs = nowMs;'),
   ),
   directed(
     'handover-without-grace',
     locks('hands no released lock'),
     'A new leader hands a released lock over before earlier waiters have returned.',
-    patch('core/locks/lock-queue', ' || this.key.leadership.graceMs > 0 ||', ' ||'),
-  ),
-  directed(
-    'no-gap-for-older-sdks',
-    locks('a busy lock stays free'),
-    'A busy lock is never free, so older SDKs never claim it.',
-    patch('core/locks/lock-queue', '? GAP_MS : 0', '? 0 : 0'),
-  ),
-  directed(
-    'gap-too-often',
-    locks('a busy lock stays free'),
-    'A busy lock stays free after every four handovers.',
-    patch('core/locks/lock-queue', 'this.#clock.monotonic() - this.#lastGapMs >= GAP_AFTER_MS', 'true'),
+    patch('core/locks/lock-queue', 'undefined || this.key.leadership.graceMs > 0', 'undefined'),
   ),
   directed(
     'forwarder-releases',

@@ -135,12 +135,6 @@ export const DIRECTED_SNAPSHOT_MUTANTS: readonly DirectedMutant[] = [
     patch('core/snapshots/freeze-budget', 'owedMs - CREDIT_MS', 'owedMs'),
   ),
   directed(
-    'snapshot-hurries-older-leaders',
-    waits('an older leader'),
-    'The cooldown of an older leader is ignored.',
-    patch('core/snapshots/snapshot-cuts', 'OLDER_COOLDOWN_FACTOR * ', '0 * '),
-  ),
-  directed(
     'snapshot-waits-for-a-replaced-leader',
     waits('its silent leader is replaced'),
     'An attempt outlasts an election.',

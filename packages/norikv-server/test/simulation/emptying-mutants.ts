@@ -105,7 +105,7 @@ export const EMPTYING_MUTANTS: readonly DirectedMutant[] = [
     'size-with-overwritten-values',
     emptying('overwritten values do not count'),
     'A repair is refused for the garbage of its source.',
-    patch('core/integrity/repair-source', "true, 'live')", 'true)'),
+    patch('core/integrity/repair-source', "offer.position, 'live')", 'offer.position)'),
   ),
   directed(
     'overwrites-fill-the-log',

@@ -1,6 +1,5 @@
 // Replicas that need a snapshot which does not fit beside their keys (docs/rules.md, 25).
 import type { Rng } from 'nori-testkit';
-import { EMPTIED_REPLICAS_LEVEL, FEATURE_LEVEL } from '../../src/domain/cluster/features.js';
 import { groupIdAt } from '../../src/domain/cluster/groups.js';
 import { decodeRepairStep } from '../../src/domain/peer-calls/repair-step.js';
 import { PEER_METHOD } from '../../src/ports/peer-calls.js';
@@ -51,8 +50,6 @@ export class Emptying {
   readonly #strikes: Promise<void>[] = [];
   /** Undefined outside of the rounds. */
   #cause: Cause | undefined;
-  /** A member without the feature level. It is upgraded once it has kept a replica from deleting its keys. */
-  #older: SimulatedNode | undefined;
   /** The victims are still healthy, but their disks must stay small. */
   #isFilling = false;
   #fastWrites = 0;
@@ -60,10 +57,6 @@ export class Emptying {
   constructor(sim: Simulation, rng: Rng) {
     this.#sim = sim;
     this.#rng = rng;
-    // `Transactions` would upgrade it at once, and a node whose log is blocked would not learn of the upgrade.
-    if (!rng.chance(0.3) || sim.profile.hasTransactions || sim.profile.writesDuringRepair) return;
-    this.#older = rng.pick(sim.nodes);
-    this.#older[rng.pick(['featureLevel', 'holdFeatureLevel'] as const)] = EMPTIED_REPLICAS_LEVEL - 1;
   }
 
   /** Gives every node a replica, and fills it. */
@@ -98,7 +91,6 @@ export class Emptying {
       const load = new AbortController();
       const overwriting = isLoaded ? this.#overwrite(load.signal) : undefined;
       if (overwriting !== undefined) sim.background(overwriting);
-      await this.#upgrade();
       for (let faults = rng.int(3); faults > 0; faults--) {
         await sim.pause(rng.int(3000));
         await FAULTS[rng.pick(USUAL_FAULTS)](sim, rng.fork());
@@ -247,24 +239,9 @@ export class Emptying {
     });
   }
 
-  async #upgrade(): Promise<void> {
-    const [sim, older] = [this.#sim, this.#older];
-    if (older === undefined) return;
-    const isRefused = ({ parts }: SimulatedNode) =>
-      parts?.integrity.status().refusedSnapshots?.some(({ reason }) => reason.includes('may not delete'));
-    await sim.eventually(HEALING_MS, () => (sim.nodes.some(isRefused) ? undefined : this.#unhealed()));
-    if (sim.nodes.some(isRefused)) sim.count('keys kept for an older member');
-    sim.log(`${older.nodeId} is upgraded`);
-    older.kill(false);
-    Object.assign(older, { featureLevel: FEATURE_LEVEL, holdFeatureLevel: 0 });
-    this.#older = undefined;
-    await sim.restart(older);
-  }
-
   #onEmptied(node: SimulatedNode): void {
     const sim = this.#sim;
     sim.log(`${node.nodeId} deletes its keys`);
-    if (this.#older !== undefined) sim.fail(new Error(`${node.nodeId} is emptied beside an older member`));
     this.#check();
     if (this.#cause === undefined) return;
     sim.count(`emptied while ${this.#cause}`);

@@ -135,7 +135,7 @@ export class GreedyClients {
         const isUnknown = error.code === 'OUTCOME_UNKNOWN';
         if (isUnknown) counter.unknown++;
         if (error.code === 'RESOURCE_EXHAUSTED') sim.count('refused as overloaded');
-        if (timeoutMs < PATIENT_MS && (isUnknown || isExpectedError(sim.shared, error.code))) return;
+        if (timeoutMs < PATIENT_MS && (isUnknown || isExpectedError(error.code))) return;
         sim.fail(new Error(`A ${name} received ${error.code}: ${error.message}`, { cause: error }));
       }
     };

@@ -20,7 +20,7 @@ const ORDERED_WAITERS = 5;
 const ARRIVAL_MS = 300;
 
 /**
- * Runs the job `lock`. Waiters give up, and some callers claim the key without the queue, as older SDKs do, and let it
+ * Runs the job `lock`. Waiters give up, and some callers claim the key without the queue, and let it
  * expire. The profile must have no faults of clocks, which may end a lock early.
  */
 export class Locks {
@@ -59,7 +59,7 @@ export class Locks {
 
   readonly #tolerate = (error: unknown): undefined => {
     const code = error instanceof NoriError ? error.code : '';
-    if (code !== 'OUTCOME_UNKNOWN' && !isExpectedError(this.#sim.shared, code)) throw error;
+    if (code !== 'OUTCOME_UNKNOWN' && !isExpectedError(code)) throw error;
   };
 
   /** @param timeoutMs 0: only try */

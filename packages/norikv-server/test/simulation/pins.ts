@@ -36,7 +36,8 @@ LsmStorage.open = (options, durability) => {
 
 /** Undefined if nothing keeps the node's compactions from dropping overwritten or expired values. */
 export const pinProblem = ({ nodeId, parts, disk }: SimulatedNode): string | undefined => {
-  if (parts === undefined) return undefined;
+  // The storage of a released build is not observed.
+  if (parts === undefined || !trees.has(disk)) return undefined;
   const { oldestSnapshotMs } = trees.get(disk)!.stats();
   if (oldestSnapshotMs > 0) return `${nodeId} has kept an LSM snapshot for ${Math.round(oldestSnapshotMs)} ms`;
   const { size } = expiryPins.get(disk)!;

@@ -12,9 +12,9 @@ const KEYS_MAX = 24;
 const valueFor = (key: string): string => `value of ${key}`;
 
 /** Rethrows an error that no fault explains. */
-const tolerate = (sim: Simulation, error: unknown): void => {
+const tolerate = (error: unknown): void => {
   if (!(error instanceof NoriError)) throw error;
-  if (error.code !== 'OUTCOME_UNKNOWN' && !isExpectedError(sim.shared, error.code)) throw error;
+  if (error.code !== 'OUTCOME_UNKNOWN' && !isExpectedError(error.code)) throw error;
 };
 
 const expectSame = (what: string, found: unknown, expected: unknown): void => {
@@ -38,7 +38,7 @@ const checkPrefix = async (sim: Simulation, owner: Caller, rng: Rng, prefix: str
   });
   const counted = owner.client!.count({ prefix, consistency }).then(
     (count) => expectSame(`The SDK's count of "${prefix}"`, count, keys.length),
-    (error: unknown) => tolerate(sim, error),
+    (error: unknown) => tolerate(error),
   );
   await Promise.all([...paged, counted]);
 };
@@ -65,7 +65,7 @@ export const fillAndDeletePrefix = async (sim: Simulation, owner: Caller, rng: R
     sim.count('prefix deleted');
     await Promise.all([checkPrefix(sim, owner, rng, stem, neighbours), resets]);
   } catch (error) {
-    tolerate(sim, error);
+    tolerate(error);
   }
   await sim.pause(rng.range(100, 1000));
 };

@@ -57,7 +57,7 @@ export interface Profile {
   readonly hasWrongClocks?: boolean;
   /** Reads of tables are asynchronous, and the block cache holds almost nothing. */
   readonly hasSlowReads?: boolean;
-  /** Admins change users meanwhile, and a node may need an upgrade first. */
+  /** Admins change users meanwhile. */
   readonly changesUsers?: boolean;
   /** Backups and cuts are taken meanwhile. Their oracles know only the writes of the jobs `write` and `chain`. */
   readonly takesBackups?: boolean;
@@ -89,14 +89,12 @@ export interface Profile {
   readonly spansGroups?: boolean;
   /** Allows the job `view` for callers with an SDK, and applies the oracles of views.ts. Needs `spansGroups`. */
   readonly hasViews?: boolean;
-  /** The nodes start as a release without transactions or expiry events, and are upgraded during the faults. */
-  readonly upgrades?: boolean;
+  /** The nodes start as the latest release, and are upgraded during the faults (upgrades.ts). */
+  readonly upgrades?: 'rolling' | 'fullStop';
   /** Each process draws the size of its log history from these. Default: none, or various sizes with backups. */
   readonly historyBytes?: readonly number[];
   /** The workload and the oracle of leader-placement.ts apply. */
   readonly checksLeaders?: boolean;
-  /** Nodes support the newest feature level, even if no other option of the profile needs that. */
-  readonly isCurrent?: boolean;
   /** The conditions and the oracle of leases.ts apply. */
   readonly stressesLeases?: boolean;
   /** Months pass, with the workloads and faults of ageing.ts. Needs `hasTransactions`. */
@@ -253,7 +251,6 @@ const BASIC = {
     groups: 6,
     faults: [['failoversTimed']],
     callers: { none: ['plain'] },
-    isCurrent: true,
   },
   forwarding: {
     nodes: [3, 3, 5],
@@ -424,7 +421,7 @@ const BASIC = {
     historyBytes: [0, 0, 32 * KIB],
     replaceAfterMs: 0,
   },
-  txnUpgrade: { ...TXNS, nodes: [3, 3, 5], groups: 8, upgrades: true },
+  txnUpgrade: { ...TXNS, nodes: [3, 3, 5], groups: 8, upgrades: 'rolling' },
   txnClocks: {
     ...TXNS,
     groups: 8,
@@ -486,7 +483,7 @@ const BASIC = {
   stalledWorkers: { ...IMPAIRED, hasWorkers: true, faults: [['leaderStalled']] },
   keySamples: { faults: [MIXED], callers: EVERYTHING, samplesKeys: true },
   txnLocks: LOCKS,
-  txnLocksUpgrade: { ...LOCKS, upgrades: true },
+  txnLocksUpgrade: { ...LOCKS, upgrades: 'rolling' },
   encrypted: { faults: [MIXED, MIXED, ['allRestarted']], callers: EVERYTHING, changesKeys: true },
   keylessJoins: {
     nodes: [3, 3, 5],
@@ -606,9 +603,18 @@ const VIEWS = {
   viewFullDisks: withViews({ ...BASIC.fullDisks, checksLeaders: false, restMs: 400 }),
 } satisfies Record<string, Profile>;
 
+/** Plain writes leave the released cluster at level 3, so the first upgraded node raises the level. */
+const UPGRADES = {
+  upgradeMixed: { ...BASIC.mixed, upgrades: 'rolling' },
+  upgradeOneGroup: { ...BASIC.mixed, groups: 1, upgrades: 'rolling' },
+  upgradeWorkers: { ...BASIC.workers, upgrades: 'rolling' },
+  upgradeFullStop: { ...BASIC.mixed, nodes: [3, 3, 5], upgrades: 'fullStop' },
+} satisfies Record<string, Profile>;
+
 const inOneGroup = (profile: Profile): Profile => ({ ...profile, groups: 1 });
 
 const ONE_GROUP = {
+  oneGroupUpgrade: inOneGroup(VIEWS.viewUpgrade),
   oneGroup: inOneGroup(VIEWS.viewMixed),
   oneGroupSteps: inOneGroup(VIEWS.viewSteps),
   oneGroupMoves: inOneGroup(VIEWS.viewMoves),
@@ -629,7 +635,6 @@ const splitting = (profile: Profile, callers = profile.callers, restMs = 400, st
   ...inOneGroup(profile),
   callers,
   restMs,
-  isCurrent: true,
   splits: { into: [2, 3, 5], stepShare },
 });
 
@@ -678,7 +683,6 @@ const GREEDY = {
   faults: [['killed', 'stopped', 'partitioned', 'peersReset', 'slowDisk']],
   callers: { write: ['sdk', 'forwarded'] },
   restMs: 400,
-  isCurrent: true,
   budgets: {
     requestBytes: 384 * KIB,
     responseBytes: 384 * KIB,
@@ -713,7 +717,6 @@ const REPLICAS = {
   callers: { write: FEW },
   insertsKeys: true,
   restMs: 400,
-  isCurrent: true,
   changesTopology: true,
   stretch: 4,
 } satisfies Profile;
@@ -723,6 +726,7 @@ export const PROFILES = {
   ...CROSS_GROUP,
   ...VIEWS,
   ...ONE_GROUP,
+  ...UPGRADES,
   ...LARGE_COPIES,
   ...SCAN_WORKERS,
   ...SPLITS,
@@ -732,7 +736,6 @@ export const PROFILES = {
     faults: [MIXED, MIXED],
     callers: { write: ['sdk', 'sdk', 'sdk', 'plain'] },
     hasLargeValues: true,
-    isCurrent: true,
     settings: { pipelineUpgrade: 'always' },
   },
   emptied: EMPTIED,

@@ -111,9 +111,7 @@ const EXPECTED: ReadonlySet<string> = new Set([
   'DEADLINE_EXCEEDED',
   'RESOURCE_EXHAUSTED',
 ]);
-/** During a rolling upgrade, transactions and watches also fail because a node is too old. */
-export const isExpectedError = ({ profile }: SharedState, code: string): boolean =>
-  EXPECTED.has(code) || (code === 'UNIMPLEMENTED' && profile.upgrades === true);
+export const isExpectedError = (code: string): boolean => EXPECTED.has(code);
 const REFUSALS: ReadonlySet<string> = new Set(['VERSION_MISMATCH', 'ALREADY_EXISTS']);
 /** An attempt that failed with one of these may have been applied. */
 const AMBIGUOUS: ReadonlySet<string> = new Set(['COMMIT_TIMEOUT']);
@@ -162,7 +160,7 @@ export const sdkRequester = async (shared: SharedState, process: Process): Promi
         if (!(error instanceof NoriError)) throw error;
         if (REFUSALS.has(error.code)) return { kind: 'refused' };
         if (error.code === 'OUTCOME_UNKNOWN') return { kind: 'unknown' };
-        if (isExpectedError(shared, error.code)) return { kind: 'failed' };
+        if (isExpectedError(error.code)) return { kind: 'failed' };
         throw new Error(`${process.name} received ${error.code}: ${error.message}`, { cause: error });
       }
     },
@@ -294,7 +292,7 @@ export class PlainRequester implements Requester {
       if (isDefinite) return { kind: 'refused' };
       if (code === 'OUTCOME_UNKNOWN') return { kind: 'unknown' };
       if (AMBIGUOUS.has(code)) mayBeApplied = true;
-      else if (!isExpectedError(this.#shared, code)) {
+      else if (!isExpectedError(code)) {
         throw new Error(`${this.#process.name} received ${code}: ${message}`, { cause: result.error });
       }
       node = leader?.id ?? this.#anyNode();

@@ -2,7 +2,6 @@
 import { MemoryFileSystem } from 'nori-io/memory';
 import type { Rng } from 'nori-testkit';
 import { takeBackup } from '../../src/backup/take/take-backup.js';
-import { FEATURE_LEVEL } from '../../src/domain/cluster/features.js';
 import { META_GROUP } from '../../src/domain/cluster/groups.js';
 import { toHex } from '../../src/domain/codec/hex.js';
 import { BackupArchive } from './backup-archive.js';
@@ -105,7 +104,6 @@ export const startFromRestore = async (sim: Simulation, rng: Rng): Promise<() =>
   const hasZones = rng.chance(0.5);
   for (const [at, node] of sim.nodes.entries()) {
     node.kill(true);
-    node.featureLevel = FEATURE_LEVEL;
     node.zone = hasZones ? `zone${at % 3}` : '';
   }
   const members = sim.nodes.map(({ nodeId, zone }) => ({ id: nodeId, zone, workers: 1 }));

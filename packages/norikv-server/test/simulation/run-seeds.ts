@@ -5,8 +5,10 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Worker } from 'node:worker_threads';
 import { buildSimulator, type Patch } from '../../../nori-raft/test/mutants/build.js';
+import { buildReleasedNode } from '../cluster/released-build.js';
 import { AGEING_PATCHES } from './ageing-patches.js';
 import { patch } from './mutant.js';
+import { PROFILES } from './profiles.js';
 import type { Run } from './runs.js';
 import { sizePatches } from './scaled-sizes.js';
 import type { SeedJob, SeedResult } from './seeds-worker.js';
@@ -52,8 +54,9 @@ export class SeedRunner {
 
   async run(job: SeedJob): Promise<SeedResult> {
     await this.#built;
+    const released = 'upgrades' in PROFILES[job.profile] ? await buildReleasedNode() : undefined;
     const thread = this.#idle.pop() ?? this.#startThread();
-    thread.postMessage(job);
+    thread.postMessage({ ...job, released });
     const [result] = await once(thread, 'message');
     this.#idle.push(thread);
     return result;

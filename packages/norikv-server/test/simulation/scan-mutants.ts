@@ -44,18 +44,6 @@ export const SCAN_MUTANTS: readonly WorldMutant[] = [
     ),
   ),
   mutant(
-    'values-of-an-older-peer',
-    'scanPeers',
-    'A keys-only page has the values that an older peer has sent.',
-    patch('core/scan/page-builder', 'withoutValue(entry)', 'entry'),
-  ),
-  mutant(
-    'older-peer-counts-nothing',
-    'scanPeers',
-    'A count that is forwarded to an older leader ignores the entries of its response.',
-    patch('core/forwarding/request-forwarder', 'count ?? entries.length', 'count ?? 0'),
-  ),
-  mutant(
     'bad-key-file-hides-its-table',
     'keyFiles',
     'A scan that meets a bad key block passes over the table instead of reading it (rule 10).',

@@ -1,6 +1,7 @@
 // The entry point of the simulation's bundle: a worker thread that runs one seed for each message.
 import { parentPort } from 'node:worker_threads';
 import { loadKeyHasher } from 'norikv-protocol';
+import { loadReleased } from './builds.js';
 import { type Plan, planOf, SHORT_MS } from './plan.js';
 import type { Run } from './runs.js';
 import { shrink } from './shrink.js';
@@ -13,6 +14,8 @@ export interface SeedJob extends Run {
   readonly shrinks?: boolean;
   /** The number of one of the bundle's mutants. */
   readonly mutant?: number;
+  /** The module of the latest release, for a profile that upgrades. */
+  readonly released?: string;
 }
 
 export interface SeedResult extends RunReport {
@@ -37,8 +40,15 @@ const runPlan = async (plan: Plan): Promise<SeedResult> => {
   return { ...report, violation, lines: events.sort((a, b) => a.atMs - b.atMs).map(({ line }) => line) };
 };
 
-const runJob = async ({ forMs = SHORT_MS, shrinks = false, mutant, ...run }: SeedJob): Promise<SeedResult> => {
+const runJob = async ({
+  forMs = SHORT_MS,
+  shrinks = false,
+  mutant,
+  released,
+  ...run
+}: SeedJob): Promise<SeedResult> => {
   Object.assign(globalThis, { NORI_MUTANT: mutant });
+  if (released !== undefined) await loadReleased(released);
   const plan = planOf(run, forMs);
   const result = await runPlan(plan);
   // The rejection could be a late one of the previous mutant.

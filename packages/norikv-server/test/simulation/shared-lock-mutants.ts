@@ -37,12 +37,6 @@ export const SHARED_LOCK_MUTANTS: readonly DirectedMutant[] = [
     patch('core/state-machine/entry-steps', 'shares && this.#table.parts.has(nameOf(attempt))', 'false'),
   ),
   directed(
-    'shared-below-its-level',
-    oneStore('below feature level 11'),
-    'A leader writes entry format 6 while a member cannot read it.',
-    patch('core/txn/participant', 'writes.allowsSharedLocks', 'true'),
-  ),
-  directed(
     'shared-prepare-beside-a-write',
     oneStore('keeps a write out'),
     'A write shares the entry that takes a shared lock on its key.',

@@ -4,27 +4,24 @@ import type { TimerHandle } from 'nori-io';
 import { MemoryFileSystem } from 'nori-io/memory';
 import { inlineExecutor, type TaskExecutor } from 'nori-lsm';
 import type { MetricRegistry } from 'nori-observe';
-import { TcpTransport } from 'nori-raft/tcp-transport';
+import type { TcpTransport } from 'nori-raft/tcp-transport';
 import type { Process, Rng, VirtualClock, VirtualNet, Wires } from 'nori-testkit';
 import type { KeyHasher } from 'norikv-protocol';
-import { Readiness } from '../../src/adapters/requests/readiness.js';
-import { ClientPort } from '../../src/adapters/rpc/client-port.js';
-import { RequestMetrics } from '../../src/adapters/telemetry/request-metrics.js';
+import type { ClientPort } from '../../src/adapters/rpc/client-port.js';
 import { formatAddress } from '../../src/config/address.js';
 import type { NodeConfig } from '../../src/config/node-config.js';
 import type { Admission } from '../../src/core/admission/admission.js';
 import type { Router } from '../../src/core/requests/router.js';
-import { AUTOMATIC_LEVEL_MAX, FEATURE_LEVEL } from '../../src/domain/cluster/features.js';
 import type { NodeError } from '../../src/domain/node-error.js';
-import { type InspectingHost, type RunningNode, startNodeOn } from '../../src/node.js';
+import type { InspectingHost, RunningNode } from '../../src/node.js';
 import type { BackupSource } from '../../src/ports/backup.js';
 import type { Departure, KvNode, KvOperations, ResultSink } from '../../src/ports/kv.js';
 import { type Logger, silentLogger } from '../../src/ports/logger.js';
 import type { ClusterReport, ClusterWatch } from '../../src/ports/monitoring.js';
 import type { NodeUsers } from '../../src/ports/users.js';
-import { createAccess } from '../../src/wiring/listeners.js';
 import type { StartedParts } from '../../src/wiring/services.js';
 import { KEY_A, KEY_B } from '../encryption-keys.js';
+import { BUILDS } from './builds.js';
 import type { RecordedWrite } from './caller.js';
 import { type GossipEndpoints, startGossip } from './gossip.js';
 import { type ClockSpread, NodeClock } from './node-clock.js';
@@ -78,6 +75,8 @@ export interface SharedState {
   readonly writes: RecordedWrite[];
   /** The initial members. */
   readonly founders: readonly string[];
+  /** By host: what its next processes run. Default: this build, without a hold. */
+  readonly installed: Map<string, { readonly isReleased: boolean; readonly hold: number }>;
   readonly leaderPlacement: NodeConfig['leaderPlacement'];
   /** Tables are read asynchronously, and the block cache holds almost nothing. */
   readonly hasColdReads: boolean;
@@ -195,10 +194,8 @@ export class SimulatedNode {
   onUsers: ((users: NodeUsers) => void) | undefined;
   /** Sees the admission of each process before its first client. */
   onAdmission: ((admission: Admission) => void) | undefined;
-  /** What the next process registers. Only some profiles need more than the automatic level. */
-  featureLevel: number;
-  /** The setting of the next process. */
-  holdFeatureLevel = 0;
+  /** A refused upgrade is no failure of the run. */
+  mayBeRefused = false;
   /** The next process starts without the encryption key that its profile gives it. */
   forgetsKey = false;
   /** Its counters show an event loop that is saturated by reads. */
@@ -216,9 +213,6 @@ export class SimulatedNode {
     this.#rng = rng;
     this.host = nodeId;
     this.isFounder = shared.founders.includes(nodeId);
-    const { changesUsers, repairsItself, hasTransactions, hasWorkers, hasZones } = shared.profile;
-    const isCurrent = changesUsers || repairsItself || hasTransactions || hasWorkers || hasZones;
-    this.featureLevel = isCurrent || shared.profile.isCurrent ? FEATURE_LEVEL : AUTOMATIC_LEVEL_MAX;
     this.#fs = fs ?? new MemoryFileSystem(shared.profile.scenario === undefined ? {} : { capacityBytes: DISK_BYTES });
   }
 
@@ -332,26 +326,29 @@ export class SimulatedNode {
     const compression = profile.ages
       ? 'none'
       : COMPRESSIONS[(this.#starts++ + this.nodeId.charCodeAt(1)) % COMPRESSIONS.length];
-    const { holdFeatureLevel } = this;
+    const { isReleased, hold: holdFeatureLevel } = this.#shared.installed.get(this.nodeId.split('~')[0]) ?? {};
+    const build = isReleased ? BUILDS.released! : BUILDS.current;
     const config = { ...configOf(this, this.#shared), historyBytes, holdFeatureLevel, compression, ...scrub };
     const fixedKeys = profile.encrypts && !this.forgetsKey ? [KEY_A] : undefined;
-    const serving = startNodeOn(this.#host(current), config, {
-      logger: logger ?? silentLogger,
-      fs,
-      encryptionKeys: profile.changesKeys ? [this.#rng.pick([KEY_A, KEY_B, 'plaintext']), KEY_A, KEY_B] : fixedKeys,
-      clock,
-      random: () => this.#rng.next(),
-      randomBytes: (length) => this.#rng.bytes(length),
-      executor: { ...executor, run },
-      tableReads: { diskReads: hasSlowReads ? 'async' : 'sync', concurrentReadsMax: CONCURRENT_READS },
-    }).then(
-      (running) => {
-        current.running = running;
-        this.#onStarted(current);
-        void running.failed.then((error) => this.#fail(current, error));
-      },
-      (error: Error) => this.#fail(current, error),
-    );
+    const serving = build
+      .startNodeOn(this.#host(current, build), config, {
+        logger: logger ?? silentLogger,
+        fs,
+        encryptionKeys: profile.changesKeys ? [this.#rng.pick([KEY_A, KEY_B, 'plaintext']), KEY_A, KEY_B] : fixedKeys,
+        clock,
+        random: () => this.#rng.next(),
+        randomBytes: (length) => this.#rng.bytes(length),
+        executor: { ...executor, run },
+        tableReads: { diskReads: hasSlowReads ? 'async' : 'sync', concurrentReadsMax: CONCURRENT_READS },
+      })
+      .then(
+        (running) => {
+          current.running = running;
+          this.#onStarted(current);
+          void running.failed.then((error) => this.#fail(current, error));
+        },
+        (error: Error) => this.#fail(current, error),
+      );
     await Promise.race([serving, current.ended]);
   }
 
@@ -401,12 +398,12 @@ export class SimulatedNode {
     this.#shared.observer?.onExit(this, error);
   }
 
-  #host(current: NodeProcess): InspectingHost {
+  #host(current: NodeProcess, build: typeof BUILDS.current): InspectingHost {
+    const { ClientPort, Readiness, RequestMetrics, createAccess, TcpTransport } = build;
     const { net, endpoints, wires, profile } = this.#shared;
     const { clock, process } = current;
     const own = net.of(process);
     return {
-      featureLevel: this.featureLevel,
       automaticSplitMs: profile.splits?.automaticMs,
       limits: profile.budgets,
       inspect: (parts) => {

@@ -37,6 +37,7 @@ import { useSmallTables } from './small-tables.js';
 import { Splits } from './splits.js';
 import { TopologyChanges } from './topology.js';
 import { Transactions } from './transactions.js';
+import { Upgrades } from './upgrades.js';
 import { UserChanges } from './user-changes.js';
 import { useClock } from './virtual-time.js';
 import { checkWorkers, startWorkers } from './workers.js';
@@ -179,6 +180,7 @@ export class Simulation {
       versions: new Map(),
       writes: [],
       founders,
+      installed: new Map(),
       leaderPlacement: placementOf(plan),
       hasColdReads: hasColdReads(plan),
       groups: this.groups,
@@ -307,9 +309,8 @@ export class Simulation {
   }
 
   /** Starts a new node that joins the cluster. */
-  async join(featureLevel?: number, nodeId = `n${++this.#joined}`): Promise<SimulatedNode> {
+  async join(nodeId = `n${++this.#joined}`): Promise<SimulatedNode> {
     const node = new SimulatedNode(nodeId, this.shared, this.rng.fork());
-    node.featureLevel = featureLevel ?? node.featureLevel;
     this.log(`${node.nodeId} joins`);
     this.nodes = [...this.nodes, node];
     await node.start();
@@ -347,6 +348,7 @@ export class Simulation {
     if (variesScanPeers !== undefined && rng.chance(variesScanPeers)) varyScanPeers(this, rng);
     if (hasZones) setInitialZones(this, rng);
     const topology = this.profile.changesTopology ? new TopologyChanges(this, rng.fork()) : undefined;
+    const upgrades = this.profile.upgrades && new Upgrades(this, rng.fork());
     await Promise.all(this.nodes.map((node) => node.start()));
     this.#checkNodes();
     this.log('the cluster serves');
@@ -373,7 +375,7 @@ export class Simulation {
       this.background(sampleRepeatedly(this, rng.fork()).catch((error) => this.fail(error)));
     if (this.greedy !== undefined) this.background(this.greedy.run());
     if (userChanges !== undefined) this.background(userChanges.run());
-    if (this.transactions !== undefined) faults.push(this.transactions.upgrade());
+    if (upgrades !== undefined) faults.push(upgrades.run());
     const backups = this.backups?.run();
     if (backups !== undefined) this.background(backups);
     if (scenario !== undefined) faults.push(runScenario(scenario, this, rng));
@@ -404,6 +406,7 @@ export class Simulation {
     await checkRestored?.();
     if (hasWrongClocks) await checkWrongClocksAreIsolated(this);
     await userChanges?.check();
+    if (upgrades !== undefined) await upgrades.check();
     this.#checkHistory();
     await this.selfRepair?.check();
     await this.splits?.check();
@@ -422,8 +425,9 @@ export class Simulation {
   }
 
   #checkNodes(): void {
-    for (const { nodeId, failure } of this.nodes) {
-      if (failure !== undefined) throw new Error(`${nodeId} exited: ${failure.message}`, { cause: failure });
+    for (const { nodeId, failure, mayBeRefused } of this.nodes) {
+      if (failure !== undefined && !mayBeRefused)
+        throw new Error(`${nodeId} exited: ${failure.message}`, { cause: failure });
     }
   }
 

@@ -29,12 +29,6 @@ export const SPLIT_WATCH_MUTANTS: readonly DirectedMutant[] = [
     patch(COORDINATOR, 'index === end.index', 'index === reports[0].index'),
   ),
   directed(
-    'boundary-beside-an-older-member',
-    watches('a member of feature level 12'),
-    'The meta state has a boundary that a member cannot read.',
-    patch('domain/cluster/meta-state', ' && this.#raiseLevel(SPLIT_BOUNDARY_LEVEL, index).ok', ''),
-  ),
-  directed(
     'boundary-without-resolves',
     watches('resolved and delivered before the seal'),
     'The pause holds back resolves too.',

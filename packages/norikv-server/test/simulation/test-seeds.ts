@@ -1,5 +1,7 @@
 // Declares a test that runs seeds of the cluster simulation. README.md lists the environment variables.
 import { expect, test } from 'vitest';
+import { lacking } from '../../../../test/support/prerequisites.js';
+import { hasReleased, LATEST } from '../cluster/released-build.js';
 import { missingCoverage, totalCoverage } from './coverage.js';
 import { SHORT_MS } from './plan.js';
 import { PROFILES } from './profiles.js';
@@ -12,7 +14,14 @@ const KEEPS_GOING = env.NORI_WORLD_KEEP_GOING !== undefined;
 /** Reducing a failing seed repeats it about this often. */
 const SHRINK_RUNS = 20;
 
-export const testRuns = (title: string, runs: readonly Run[], workers: number): void => {
+const canRun = ({ profile }: Run): boolean =>
+  !(
+    'upgrades' in PROFILES[profile] &&
+    lacking(hasReleased(LATEST.commit), 'fetch the full git history (git fetch --unshallow)')
+  );
+
+export const testRuns = (title: string, wanted: readonly Run[], workers: number): void => {
+  const runs = wanted.filter(canRun);
   const timeout = Math.min((runs.length + SHRINK_RUNS) * SEED_TIMEOUT_MS * Math.ceil(FOR_MS / SHORT_MS), 2 ** 31 - 1);
   test(`a cluster keeps its guarantees under injected faults (${title})`, { timeout }, async () => {
     const results = await runSeeds({

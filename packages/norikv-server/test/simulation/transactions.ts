@@ -3,18 +3,9 @@ import { isDeepStrictEqual } from 'node:util';
 import type { Rng } from 'nori-testkit';
 import type { KeyRow } from '../../src/backup/key-row.js';
 import type { ApplyResult } from '../../src/core/state-machine/group-state-machine.js';
-import {
-  AUTOMATIC_LEVEL_MAX,
-  CROSS_SHARD_LEVEL,
-  EXPIRY_LEVEL,
-  FEATURE_LEVEL,
-  TRANSACTIONS_LEVEL,
-  VIEWS_LEVEL,
-} from '../../src/domain/cluster/features.js';
 import type { GroupId } from '../../src/domain/cluster/groups.js';
 import { ByteReader } from '../../src/domain/codec/byte-reader.js';
 import { readText } from '../../src/domain/codec/byte-text.js';
-import { SHARED_LOCKS_FORMAT, STEP_FORMAT } from '../../src/domain/kv/command.js';
 import type { TxnStep } from '../../src/domain/txn/step.js';
 import { PEER_METHOD } from '../../src/ports/peer-calls.js';
 import { AppliedLog, type AppliedLogObserver, recordAppliesIn } from './applied-log.js';
@@ -22,7 +13,7 @@ import type { Expectation } from './backup-oracles.js';
 import type { Caller } from './caller.js';
 import { checkContention, checkSettled } from './cross-group.js';
 import { Expiries, isShortLived } from './expiries.js';
-import { EXPIRY_FORMAT, fold, type GroupModel, type ObservedEntry, type TextChange } from './group-model.js';
+import { fold, type GroupModel, type ObservedEntry, type TextChange } from './group-model.js';
 import { Locks } from './locks.js';
 import { dataGroups, groupOf } from './replicas.js';
 import type { Simulation } from './simulation.js';
@@ -36,19 +27,15 @@ import { Watcher } from './watcher.js';
 /** The longest pause between two transactions of a caller. */
 const REST_MS = 100;
 const BURST_CALLS = 8;
-/** The share of upgraded nodes that hold their previous level. */
-const HOLD_CHANCE = 0.4;
 
 /**
  * Runs the jobs `transact`, `history`, `expire`, `lock`, `follow` and `view`.
  *
  * 1. From its construction on, {@link AppliedLog} records what the replicas apply. The invariants of the banks and
  *    rosters must hold after every entry.
- * 2. In some runs the nodes start as an older release, and {@link Transactions.upgrade} restarts them one by one.
- *    Some may hold the feature level, which must not rise above a hold until a second restart has released it.
- * 3. {@link Transactions.check} runs when the callers have stopped: the short TTLs end, lock waiters are served in
+ * 2. {@link Transactions.check} runs when the callers have stopped: the short TTLs end, lock waiters are served in
  *    order, the watchers catch up, the counters are read, and the histories are checked.
- * 4. {@link Transactions.checkRestored} compares the keys of each backup with the applied log.
+ * 3. {@link Transactions.checkRestored} compares the keys of each backup with the applied log.
  */
 export class Transactions implements AppliedLogObserver {
   readonly invariants: TxnInvariants;
@@ -76,53 +63,12 @@ export class Transactions implements AppliedLogObserver {
     this.expiries = new Expiries(sim, this.#log, rng.fork());
     recordAppliesIn(this.#log);
     for (const node of sim.nodes) node.onCall ??= (method, body) => this.#countCall(method, body);
-    if (!sim.profile.upgrades) return;
-    // Locks need transactions.
-    const isRecent = sim.profile.callers.lock !== undefined || rng.chance(0.5);
-    const oldest = isRecent ? TRANSACTIONS_LEVEL : AUTOMATIC_LEVEL_MAX;
-    const lacked = sim.profile.spansGroups ? CROSS_SHARD_LEVEL : EXPIRY_LEVEL;
-    const newest = (isRecent ? lacked : TRANSACTIONS_LEVEL) - 1;
-    for (const node of sim.nodes) node.featureLevel = rng.range(oldest, newest);
-    if (sim.profile.hasViews)
-      for (const node of sim.nodes)
-        node.featureLevel = rng.pick([node.featureLevel, CROSS_SHARD_LEVEL, CROSS_SHARD_LEVEL]);
   }
 
   #countCall(method: number, body: Uint8Array): Uint8Array {
     const rpc = method === PEER_METHOD.transactionViews ? readText(new ByteReader(body)) : '';
     if (rpc === 'Enter' || rpc === 'GiveWay' || rpc === 'AnnounceQueues') this.#sim.count(`peer call ${rpc}`);
     return body;
-  }
-
-  async upgrade(): Promise<void> {
-    const sim = this.#sim;
-    for (const node of this.#rng.shuffle(sim.nodes.filter(({ featureLevel }) => featureLevel < FEATURE_LEVEL))) {
-      await sim.pause(this.#rng.range(100, 600));
-      sim.log(`${node.nodeId} is upgraded`);
-      node.kill(false);
-      if (this.#rng.chance(HOLD_CHANCE)) node.holdFeatureLevel = node.featureLevel;
-      node.featureLevel = FEATURE_LEVEL;
-      await sim.restart(node);
-      sim.count('node upgraded');
-    }
-    for (const node of sim.nodes.filter(({ holdFeatureLevel }) => holdFeatureLevel > 0)) {
-      await sim.pause(this.#rng.range(500, 2000));
-      this.#checkHolds();
-      sim.log(`${node.nodeId} releases its hold`);
-      node.kill(false);
-      node.holdFeatureLevel = 0;
-      await sim.restart(node);
-      sim.count('hold released');
-    }
-  }
-
-  /** The level never falls, so a check before each release finds every violation. */
-  #checkHolds(): void {
-    const { nodes } = this.#sim;
-    const level = Math.max(...nodes.map(({ parts }) => parts?.cluster.meta.state.level ?? 0));
-    const holder = nodes.find(({ holdFeatureLevel }) => holdFeatureLevel > 0 && holdFeatureLevel < level);
-    if (holder)
-      throw new Error(`The feature level is ${level} while ${holder.nodeId} holds ${holder.holdFeatureLevel}`);
   }
 
   async work(
@@ -170,10 +116,6 @@ export class Transactions implements AppliedLogObserver {
 
   onEntry(entry: ObservedEntry, changes: readonly TextChange[], model: GroupModel): void {
     const { state, resolved } = model;
-    const { format } = entry;
-    const olderLevel = format >= EXPIRY_FORMAT ? EXPIRY_LEVEL : TRANSACTIONS_LEVEL;
-    const stepLevel = format >= SHARED_LOCKS_FORMAT ? VIEWS_LEVEL : CROSS_SHARD_LEVEL;
-    const level = format >= STEP_FORMAT ? stepLevel : olderLevel;
     for (const { keys } of entry.prepared) {
       if ([...keys].some((key) => model.lockersOf(key) > 1)) this.#sim.count('lock shared');
     }
@@ -186,8 +128,6 @@ export class Transactions implements AppliedLogObserver {
       this.#sim.count(commits ? 'part committed' : 'part aborted');
       if (changes.some(({ kind, key }) => kind === 'expire' && keys.has(key))) this.#sim.count('expired while locked');
     }
-    const old = this.#sim.nodes.find((node) => (node.holdFeatureLevel || node.featureLevel) < level);
-    if (format > 2 && old) throw new Error(`An entry of format ${format} exists while ${old.nodeId} is old or held`);
     if (changes.length > 0) checkInvariants('The applied state', (key) => state.get(key)?.value);
     this.expiries.onEntry(entry, changes);
     this.#locks.onEntry(changes, state);

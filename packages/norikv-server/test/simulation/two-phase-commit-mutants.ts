@@ -383,10 +383,4 @@ export const TWO_PHASE_COMMIT_MUTANTS: readonly DirectedMutant[] = [
     'A call with the resolves of several groups confirms those that are not applied.',
     patch('core/txn/shared-resolve-calls', 'all.map(() => false)', 'all.map(() => true)'),
   ),
-  directed(
-    'older-member-not-resolved',
-    shared('an older member'),
-    'Resolves count as applied although the member does not know their call.',
-    patch('core/txn/shared-resolve-calls', 'if (applied[at])', 'if (applied[at] ?? all.length > 1)'),
-  ),
 ];

@@ -84,12 +84,6 @@ const PARTIAL_VIEW_MUTANTS: readonly DirectedMutant[] = [
     patch('adapters/peer/view-calls', '[{ member: baselines[0]!.member }]', '[...baselines]'),
   ),
   directed(
-    'partial-view-beside-older-nodes',
-    partial('beside such a release'),
-    'Views are partial although an older node cannot read in them.',
-    patch(VIEWS, 'if (!allowsPartialViews()) return undefined;', ''),
-  ),
-  directed(
     'all-leaders-asked',
     partial('a far node'),
     'Every view waits for all leaders.',
@@ -160,7 +154,11 @@ const CONTENTION_QUEUE_MUTANTS: readonly DirectedMutant[] = [
     'queue-per-opening-member',
     contention('wherever their own keys are'),
     'Each member that opens views has its own queue for a key.',
-    patch(CONTENTION, 'if (!allowsLeaderQueues()) return fallback;', 'return fallback;'),
+    patch(
+      CONTENTION,
+      'const { leaders, router } = this.#deps;',
+      'const { leaders, router } = this.#deps; return fallback;',
+    ),
   ),
   directed(
     'queues-not-announced',

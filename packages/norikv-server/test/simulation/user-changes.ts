@@ -1,12 +1,10 @@
 // The workload and the oracles of the `users` profile.
 import type { Rng } from 'nori-testkit';
-import { FEATURE_LEVEL, USERS_LEVEL } from '../../src/domain/cluster/features.js';
 import { toHex } from '../../src/domain/codec/hex.js';
 import { asNodeError, NodeError } from '../../src/domain/node-error.js';
 import type { StoredToken, UserChange, UserCommand } from '../../src/domain/users/user.js';
 import type { UserTable } from '../../src/domain/users/user-table.js';
 import type { NodeUsers, UserListing } from '../../src/ports/users.js';
-import type { SimulatedNode } from './simulated-node.js';
 import type { Simulation } from './simulation.js';
 
 const NAMES = ['ann', 'bob'];
@@ -44,7 +42,6 @@ export class UserChanges {
   readonly #confirmed = new Map<string, number>();
   readonly #seen: { readonly nodeId: string; readonly table: UserTable }[] = [];
   readonly #copies: Promise<void>[] = [];
-  readonly #oldNode: SimulatedNode | undefined;
   #acknowledged = 0;
   /** Found inside a node's process, where an exception would count as a failure of the node. */
   #violation: string | undefined;
@@ -53,8 +50,6 @@ export class UserChanges {
   constructor(sim: Simulation, rng: Rng) {
     this.#sim = sim;
     this.#rng = rng;
-    this.#oldNode = rng.chance(0.5) ? rng.pick(sim.nodes) : undefined;
-    if (this.#oldNode !== undefined) this.#oldNode.featureLevel = USERS_LEVEL - 1;
     for (const node of sim.nodes) {
       node.onUsers = ({ directory }) => directory.onChange(() => this.#observe(node.nodeId, directory.table));
     }
@@ -66,24 +61,11 @@ export class UserChanges {
     if (table.revision < confirmed) {
       this.#violation ??= `${nodeId} is back at revision ${table.revision} of the users, after confirming ${confirmed}`;
     }
-    if (this.#oldNode !== undefined && this.#oldNode.featureLevel < USERS_LEVEL) {
-      this.#violation ??= `Users were changed while ${this.#oldNode.nodeId} is too old to read them`;
-    }
   }
 
   async run(): Promise<void> {
-    await Promise.all([this.#upgrade(), ...Array.from({ length: ADMINS }, () => this.#administer(this.#rng.fork()))]);
+    await Promise.all(Array.from({ length: ADMINS }, () => this.#administer(this.#rng.fork())));
     await Promise.all(this.#copies);
-  }
-
-  async #upgrade(): Promise<void> {
-    const node = this.#oldNode;
-    if (node === undefined) return;
-    await this.#sim.pause(this.#rng.range(500, 2500));
-    this.#sim.log(`${node.nodeId} is upgraded`);
-    node.kill(false);
-    node.featureLevel = FEATURE_LEVEL;
-    await this.#sim.restart(node);
   }
 
   /** Calls a random node. */
@@ -126,7 +108,7 @@ export class UserChanges {
       const result = await this.#call(rng, ({ admin }) => admin.change(command));
       if (!(result instanceof NodeError)) return result;
       if (result.code === 'VERSION_MISMATCH') return undefined;
-      if (result.code !== 'UNAVAILABLE' && result.code !== 'UNIMPLEMENTED') throw result;
+      if (result.code !== 'UNAVAILABLE') throw result;
       await this.#sim.pause(rng.range(10, 200));
     }
   }
@@ -163,9 +145,6 @@ export class UserChanges {
       return behind && `${behind.nodeId} does not reach revision ${this.#acknowledged} of the users`;
     });
     this.#checkTables();
-    if (this.#acknowledged === 0) return;
-    const old = await this.#sim.join(USERS_LEVEL - 1);
-    if (!old.failure?.message.includes('cannot read the formats')) throw new Error('An older node was not refused');
   }
 
   #checkTables(): void {

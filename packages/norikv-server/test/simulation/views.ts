@@ -85,8 +85,7 @@ export class Views {
   /** @returns the code. @throws the error, unless a fault can cause it or its code is `allowed` */
   #codeOf(error: unknown, ...allowed: readonly string[]): string {
     if (!(error instanceof NoriError)) throw error;
-    if (error.code === 'UNIMPLEMENTED') this.#sim.count('view refused by an older cluster');
-    if (allowed.includes(error.code) || isExpectedError(this.#sim.shared, error.code)) return error.code;
+    if (allowed.includes(error.code) || isExpectedError(error.code)) return error.code;
     throw new Error(`A snapshot or callback received ${error.code}: ${error.message}`, { cause: error });
   }
 

@@ -168,7 +168,7 @@ export class Watcher {
       this.#sim.count('watch compacted');
       this.#cursor = undefined;
       this.#initial = true;
-    } else if (!isExpectedError(this.#sim.shared, code)) {
+    } else if (!isExpectedError(code)) {
       throw new Error(`The watch of ${this.#caller.name} failed with ${code}: ${message}`, { cause: error });
     }
     await this.#sim.pause(this.#rng.range(0, 200));

@@ -15,7 +15,7 @@ const addWorker = (sim, host) => {
   const taken = [...metaState(sim).nodes.keys(), ...sim.nodes.map(({ nodeId }) => nodeId)];
   let number = 1;
   while (taken.includes(`${host}~${number}`)) number++;
-  return sim.join(undefined, `${host}~${number}`);
+  return sim.join(`${host}~${number}`);
 };
 
 /** @param nodeOfReplica by group and replica ID, including replicas that the meta state has since removed */

@@ -1,8 +1,6 @@
 // What `norikv compact` promises, on real nodes in virtual time.
 import { encryptedFileSystem } from 'nori-io';
 import { afterEach, expect, test, vi } from 'vitest';
-import { NodeError } from '../../src/domain/node-error.js';
-import { PEER_METHOD } from '../../src/ports/peer-calls.js';
 import { KEY_A } from '../encryption-keys.js';
 import { tablesWith } from '../table-markers.js';
 import { isReady, VirtualCluster } from './virtual-cluster.js';
@@ -144,18 +142,9 @@ test('a node is incomplete while a snapshot keeps old values', async () => {
   expect([(await compact('n1')).results, await holders()]).toEqual([ALL_DONE, []]);
 });
 
-test('names a node that is down or too old, and compacts the others', async () => {
+test('names a node that is down, and compacts the others', async () => {
   await start();
   await change();
-  const { calls } = cluster.nodes.n3.parts.cluster;
-  const call = calls.call.bind(calls);
-  calls.call = (to, method, ...rest) =>
-    to === 'n1' && method === PEER_METHOD.compaction
-      ? Promise.reject(new NodeError('UNIMPLEMENTED', 'Unknown method.'))
-      : call(to, method, ...rest);
-  const old = await compact('n3');
-  expect([old.results, await holders()]).toEqual([{ ...ALL_DONE, n1: 'UNIMPLEMENTED' }, ['n1']]);
-  expect(old.reasons.n1).toBe('It runs a version without norikv compact. Upgrade it first.');
   cluster.nodes.n1.kill();
   expect((await compact('n2')).results).toEqual({ ...ALL_DONE, n1: 'UNAVAILABLE' });
 });

@@ -75,7 +75,7 @@ test.each(['lz4', 'none'] as const)(
   async (compression) => {
     await start();
     await restart({ config: { compression } });
-    const exported = storage().snapshots.export(GROUP, true);
+    const exported = storage().snapshots.export(GROUP);
     const bytes = Buffer.concat(await cluster.settle(collect(exported.read(0))));
     exported.release();
     expect(bytes.length > DATA_BYTES).toBe(compression === 'none');

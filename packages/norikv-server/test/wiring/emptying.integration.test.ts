@@ -106,24 +106,6 @@ test('a node still knows its damage after a kill, without a scrub or a read', as
   expect(storage().integrity.damage()).toHaveLength(1);
 });
 
-test.each([
-  ['holds level 12', { config: { holdFeatureLevel: 12 } }, /held at 12 .* restart n2 without the setting hold-feature/],
-  ['is an older release', { featureLevel: 12 }, /Node n2 runs version .* Upgrade it/],
-])('while a member %s, a replica keeps its keys and SNAPSHOT_NO_ROOM says why (rule 25)', async (_, n2, cause) => {
-  await startDamaged({ n2 });
-  await cluster.clock.advanceAsync(8000);
-  expect(problem('SNAPSHOT_NO_ROOM')).toMatchObject({
-    message: expect.stringMatching(cause),
-    advice: expect.stringContaining("enlarge this node's disk"),
-  });
-  expect(KEYS.slice(1).every(holds)).toBe(true);
-  cluster.start('n2', { disk: cluster.nodes.n2.kill() });
-  await cluster.until(() => cluster.nodes.n3.logs.some((line) => line.startsWith('Deleting the data')));
-  await untilHealed();
-  expect(KEYS.every(holds)).toBe(true);
-  expect(cluster.nodes.n3.parts.cluster.meta.state.level).toBeLessThan(13);
-});
-
 test.each(readdirSync(FOLDER).filter((name) => name.startsWith('level-13')))(
   '%s: an emptied replica opens, is not ready, and heals (rule 25)',
   async (name) => {

@@ -170,7 +170,6 @@ test.each(['n3', 'n4', 'n3~1'])(
   'an encrypted cluster admits the empty %s only with a key source (rule 4)',
   async (id) => {
     const cluster = await loadedCluster(3, [KEY_A]);
-    if (id === 'n3~1') await cluster.settle(cluster.nodes.n3.parts.cluster.features.requireWorkers());
     cluster.nodes[id]?.kill();
     const start = async (options) => {
       const node = cluster.start(id, { host: id.replace('~', 'w'), ...options });

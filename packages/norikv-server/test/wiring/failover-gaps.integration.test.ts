@@ -31,7 +31,6 @@ const launch = async ({ nodes, leaderPlacement, hasWorker }: Scenario): Promise<
   const cluster = new VirtualCluster(nodes, GROUPS.length, { leaderPlacement });
   await cluster.bootstrap();
   if (hasWorker) {
-    await cluster.settle(cluster.nodes.n1.parts.cluster.features.requireWorkers());
     const worker = cluster.start('n1~1', WORKER);
     await cluster.until(() => isReady(worker));
   }

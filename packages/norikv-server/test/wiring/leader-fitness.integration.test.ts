@@ -2,7 +2,6 @@
 import { IS_LONG } from 'nori-testkit';
 import { afterEach, describe, expect, test } from 'vitest';
 import { asGroupId } from '../../src/domain/cluster/groups.js';
-import { refuseProbes } from '../simulation/broken-link.js';
 import { VirtualCluster } from './virtual-cluster.js';
 import { put, write } from './watcher.js';
 
@@ -222,16 +221,6 @@ test('disks that slow down together move no leader, and the last one to recover 
   cluster.nodes.n1!.syncMs = 2;
   await writeFor(22_000);
   expect(leaders()).toEqual(ids);
-});
-
-test('an impaired node declines the leaderships that an older release returns to it', async () => {
-  await start(3, 'spread');
-  for (const id of ids) refuseProbes(cluster.nodes[id]!.parts!, (peer) => id === 'n2' || peer === 'n2');
-  cluster.nodes.n1!.syncMs = 100;
-  await writeFor(15_000);
-  const before = terms();
-  await writeFor(10_000);
-  expect([ledBy('n1'), terms()]).toEqual([[], before]);
 });
 
 test('writes are not paced for a follower whose disk is slow', async () => {

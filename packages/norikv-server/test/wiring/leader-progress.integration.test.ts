@@ -2,7 +2,6 @@
 import { IS_LONG } from 'nori-testkit';
 import { afterEach, expect, test } from 'vitest';
 import { asGroupId } from '../../src/domain/cluster/groups.js';
-import { refuseProbes } from '../simulation/broken-link.js';
 import { VirtualCluster } from './virtual-cluster.js';
 import { put, write } from './watcher.js';
 
@@ -189,16 +188,6 @@ test('a commit hold and slow disks depose nobody', async () => {
   for (const id of except(leader)) cluster.nodes[id].syncMs = 1_500;
   for (let writes = 0; writes < 4; writes++) expect(await writeAll(leader)).toBeGreaterThan(1_400);
   expect([terms(), impaired().includes(leader)]).toEqual([before, false]);
-});
-
-test('followers of an older release report no count, so their leader stays', async () => {
-  const leader = await start({ groupCount: 1 });
-  const before = terms();
-  refuseProbes(cluster.nodes[leader].parts);
-  loseFrom(leader, 'bulk');
-  tryWrites(leader);
-  await run(6_000);
-  expect(terms()).toEqual(before);
 });
 
 test('an outage of all links leaves nobody impaired', async () => {

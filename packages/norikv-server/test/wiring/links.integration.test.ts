@@ -1,7 +1,6 @@
 // Relays, on real nodes in virtual time. Readiness, leader fitness and watches have files of their own.
 import { afterEach, expect, test, vi } from 'vitest';
 import { PEER_METHOD } from '../../src/ports/peer-calls.js';
-import { refuseProbes } from '../simulation/broken-link.js';
 import { VirtualCluster } from './virtual-cluster.js';
 
 const LINK_METHODS = [PEER_METHOD.contact, PEER_METHOD.placement, PEER_METHOD.relay];
@@ -32,9 +31,8 @@ const linkCallsIn = async (ms) => {
   return spies.flatMap((spy) => spy.mock.calls).filter(([, method]) => LINK_METHODS.includes(method)).length;
 };
 
-test.each([['a current'], ['an older']])('a slow call finds a relay through %s node at once', async (release) => {
+test('a slow call finds a relay at once', async () => {
   await start();
-  if (release === 'an older') refuseProbes(cluster.nodes.n1.parts);
   expect(await linkCallsIn(3_000)).toBe(0);
   cluster.wires.hold('n1', 'n2', 3_600_000);
   const [first, poll] = [outcome(call()), outcome(call('poll'))];
@@ -43,7 +41,7 @@ test.each([['a current'], ['an older']])('a slow call finds a relay through %s n
   expect([await first, await poll]).toEqual(new Array(2).fill('The link to node n2 is down.'));
   await cluster.settle(call());
   await pass(5_000);
-  expect(runtime('n1').links.isBroken('n2')).toBe(release === 'a current');
+  expect(runtime('n1').links.isBroken('n2')).toBe(true);
   cluster.wires.release();
   await cluster.until(() => relay() === undefined);
   await pass(15_000);

@@ -2,7 +2,6 @@
 import type { MemoryFileSystem } from 'nori-io/memory';
 import { afterEach, describe, expect, test } from 'vitest';
 import { ABSENCE_MIN_MS } from '../../src/core/cluster/replacement-gate.js';
-import { TOPOLOGY_LEVEL, USERS_LEVEL } from '../../src/domain/cluster/features.js';
 import { type GroupId, META_GROUP } from '../../src/domain/cluster/groups.js';
 import type { MetaState } from '../../src/domain/cluster/meta-state.js';
 import { isReady, type StartOptions, VirtualCluster, type VirtualNode } from './virtual-cluster.js';
@@ -161,21 +160,6 @@ describe('an empty node with the ID of a lost one', OPTIONS, () => {
     await cluster.until(() => racers.some(isReady));
     expect(numberOf('n3')).toBe(4);
   });
-
-  test('is refused by a cluster with an older member, whatever the lost node ran', async () => {
-    await bootstrap(3, { n2: { featureLevel: USERS_LEVEL } });
-    const disk = wipe('n3');
-    await cluster.until(() => node('n3').failure !== undefined);
-    expect(node('n3').failure).toMatchObject({
-      code: 'NODE_ID_KNOWN',
-      message: expect.stringMatching(/n2 .* too old/),
-    });
-    cluster.start('n3', { disk });
-    await cluster.until(() => isReady(node('n3')));
-    wipe('n2');
-    await cluster.until(() => isReady(node('n2')));
-    expect(stateOf('n1').level).toBe(TOPOLOGY_LEVEL);
-  });
 });
 
 describe('an empty node waits', OPTIONS, () => {
@@ -200,7 +184,7 @@ describe('an empty node waits', OPTIONS, () => {
     wipe('n3', { disk });
     await cluster.until(() => isReady(node('n3')));
     expect(await cluster.keys('n3')).toEqual(KEYS);
-    expect(stateOf('n1').level).toBeLessThan(TOPOLOGY_LEVEL);
+    expect(numberOf('n3')).toBe(3);
   });
 
   test('while a data group has no quorum, and is admitted when it has one (rule 4)', async () => {
@@ -209,7 +193,7 @@ describe('an empty node waits', OPTIONS, () => {
     wipe(first);
     const disk = wipe(second);
     await cluster.until(() => [first, second].every((id) => hasLogged(id, /no quorum in Raft .* norikv recover/)));
-    expect(stateOf('n1').level).toBeLessThan(TOPOLOGY_LEVEL);
+    expect(Math.max(numberOf(first), numberOf(second))).toBeLessThanOrEqual(5);
     wipe(second, { disk });
     await cluster.until(() => isReady(node(first)) && isReady(node(second)));
     wipe(second);

@@ -1,6 +1,5 @@
 // The limits of a cluster's only Raft group, and its deduplication table after a split, on real nodes in virtual time.
 import { afterEach, expect, test, vi } from 'vitest';
-import { SPLIT_LEVEL, VIEWS_LEVEL } from '../../src/domain/cluster/features.js';
 import { ONLY_GROUP } from '../../src/domain/cluster/split-state.js';
 import { CLIENT_RETENTION_MS } from '../../src/domain/dedup/dedup-table.js';
 import { INHERITED_TABLE_ID } from '../../src/ports/storage.js';
@@ -19,7 +18,6 @@ afterEach(() => {
 
 const storeOf = (id: string) => cluster.nodes[id].parts.opened.store;
 const machinesOf = (id: string) => [...storeOf(id).activeGroups()].map((group) => storeOf(id).settledMachine(group));
-const levelOf = (): number => cluster.nodes.n1.parts.cluster.meta.state.level;
 const raised = (): boolean[] => Object.keys(cluster.nodes).map((id) => machinesOf(id)[0].hasRaisedLimits);
 
 const txn = (parts, identity = undefined, id = 'n1') =>
@@ -46,35 +44,20 @@ const restart = async (id: string, options = {}): Promise<void> => {
   await cluster.until(() => isReady(node));
 };
 
-test('a default cluster raises its level and its limits when its table is half full, and evicts nothing (rule 9)', async () => {
+test('a default cluster raises its limits when its table is half full, and evicts nothing (rule 9)', async () => {
   cluster = await SplitCluster.start(3, DEFAULT);
   await fill(17);
   await cluster.clock.advanceAsync(2000);
-  expect([levelOf(), raised()]).toEqual([VIEWS_LEVEL, [false, false, false]]);
+  expect(raised()).toEqual([false, false, false]);
   await fill(40, 18);
   await cluster.settle(storeOf('n2').storage.flush());
   for (const id of ['n2', 'n3']) await restart(id);
-  expect([levelOf(), raised()]).toEqual([SPLIT_LEVEL, [true, true, true]]);
+  expect(raised()).toEqual([true, true, true]);
   expect(machinesOf('n2')[0].outcomeOf(identityOf(1, 1))).toBeDefined();
 });
 
-test.each([
-  { name: 'an explicit number of groups', options: {}, restartsWith: {} },
-  { name: 'a hold', options: DEFAULT, restartsWith: { config: { holdFeatureLevel: VIEWS_LEVEL } } },
-  { name: 'an older node', options: DEFAULT, restartsWith: { featureLevel: VIEWS_LEVEL } },
-])('$name keeps the level and the limits, and costs no meta entry', async ({ options, restartsWith }) => {
-  cluster = await SplitCluster.start(1, options);
-  await restart('n1', restartsWith);
-  await cluster.clock.advanceAsync(2000);
-  await fill(1);
-  const propose = vi.spyOn(cluster.nodes.n1.parts.cluster.metaClient, 'propose');
-  await fill(25, 2);
-  expect([levelOf(), raised(), propose.mock.calls]).toEqual([VIEWS_LEVEL, [false], []]);
-});
-
-test('an explicit group gets raised limits once the cluster has the level', async () => {
+test('an explicit group gets raised limits too', async () => {
   cluster = await SplitCluster.start(1);
-  await cluster.propose({ type: 'raise-level', level: SPLIT_LEVEL });
   await fill(20);
   expect(raised()).toEqual([true]);
 });

@@ -71,7 +71,6 @@ test('both nodes of a minority say so', async () => {
 
 test('the workers of a host that is cut off are no majority', async () => {
   await start();
-  await cluster.settle(cluster.nodes.n1.parts.cluster.features.requireWorkers());
   const workers = ['n1~1', 'n1~2'];
   for (const [i, id] of workers.entries()) {
     const peerAddr = { host: id.replace('~', '_'), port: 7454 + i };

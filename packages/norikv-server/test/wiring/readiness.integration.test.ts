@@ -1,7 +1,6 @@
 // Readiness and health problems under network and disk faults, on real nodes in virtual time.
 import { afterEach, describe, expect, test } from 'vitest';
 import { stopObstacles } from '../../src/core/monitoring/stop-safety.js';
-import { NodeError } from '../../src/domain/node-error.js';
 import { PEER_METHOD } from '../../src/ports/peer-calls.js';
 import { keepLeading } from '../simulation/broken-link.js';
 import { isReady, VirtualCluster } from './virtual-cluster.js';
@@ -85,7 +84,6 @@ const startWorker = (disk = undefined) =>
 
 const startWithWorker = async (placement) => {
   await start(3, placement);
-  await cluster.settle(cluster.nodes.n1.parts.cluster.features.requireWorkers());
   const worker = startWorker();
   await cluster.until(() => isReady(worker) && status('n1~1').activeGroups === 2 && status('n1').activeGroups === 3);
   await pass(5_000);
@@ -224,16 +222,6 @@ test('a node without replicas is not ready while it cannot forward to a leader',
   expect(status(other).reasons).toEqual([expect.stringContaining(`link with node ${leader}`)]);
   restart(other);
   await throughout(12_000, () => expect(ready()).not.toContain(other));
-});
-
-test('a node that is cut off from a leader is not ready among older nodes, which send no reports', async () => {
-  await start(3, 'spread');
-  const [one, other] = ids().filter((id) => !logOf(id).mayLead(0));
-  keepAllLeading();
-  for (const id of ids()) tapCalls(id, () => Promise.reject(new NodeError('UNIMPLEMENTED', 'Unknown method.')));
-  drop(between(one, other));
-  await pass(10_000);
-  await throughout(10_000, () => expect(ready()).toEqual(ids().filter((id) => id !== one && id !== other)));
 });
 
 test('the other nodes stay ready while the meta group replaces a crashed leader', async () => {

@@ -235,22 +235,6 @@ describe('a request', () => {
     expect([cluster.state.level, cluster.layout[0].length]).toEqual([level, 3]);
   });
 
-  test.each([
-    ['an older node', { featureLevel: 13 }, 'Node n5 runs version'],
-    ['a hold', { config: { holdFeatureLevel: 13 } }, 'held at 13'],
-  ])('is refused beside %s', async (_, n5, message) => {
-    const cluster = await TopologyCluster.open('aabbc', 1, { options: { n5 } });
-    for (const change of [{ replicationFactor: 5 }, { leaderZones: ['a'] }]) {
-      const refusal = { code: 'UNIMPLEMENTED', message: expect.stringContaining(message) };
-      await expect(cluster.change(change)).rejects.toMatchObject(refusal);
-    }
-    await cluster.launch('n5');
-    await cluster.run(2000);
-    expect(cluster.state.level).toBeLessThan(14);
-    await cluster.setReplicas(5);
-    expect(cluster.state.level).toBe(14);
-  });
-
   test('is not answered from the outdated state of a partitioned node', async () => {
     const cluster = await TopologyCluster.open('-----', 1);
     await cluster.setReplicas(5);

@@ -9,8 +9,7 @@ import type { BackupWriter } from '../../src/backup/repository/backup.js';
 import { openWriter } from '../../src/backup/repository/writer.js';
 import { DirectoryStore } from '../../src/backup/stores/directory-store.js';
 import { takeBackup } from '../../src/backup/take/take-backup.js';
-import { decodeCursor, encodeCursor } from '../../src/core/watch/cursor.js';
-import { TRANSACTIONS_LEVEL } from '../../src/domain/cluster/features.js';
+import { decodeCursor } from '../../src/core/watch/cursor.js';
 import { asGroupId } from '../../src/domain/cluster/groups.js';
 import type { BackupSource } from '../../src/ports/backup.js';
 import { KEY_A } from '../encryption-keys.js';
@@ -165,15 +164,14 @@ describe.each(MODES)('cursors and backups (%s)', (_, keys) => {
     expect(archived.timeMs).toBe(opened().store.groupTimeMs(GROUP));
   });
 
-  test('cursors have times only while all members can resume them, and survive an upgrade and a failover', async () => {
-    await bootstrap(3, 3, { featureLevel: TRANSACTIONS_LEVEL });
-    const mixed = (await watch()).cursor;
-    expect(encodeCursor(decodeCursor(mixed))).toBe(mixed);
+  test('cursors survive a restart and a failover', async () => {
+    await bootstrap(3, 3);
+    const first = (await watch()).cursor;
     await set('a');
-    const upgraded = cluster.start('n3', { disk: cluster.nodes.n3!.kill(), encryptionKeys });
-    await cluster.until(() => isReady(upgraded));
+    const restarted = cluster.start('n3', { disk: cluster.nodes.n3!.kill(), encryptionKeys });
+    await cluster.until(() => isReady(restarted));
     await cluster.clock.advanceAsync(1_000);
-    const { outcome, cursor } = await watch(mixed);
+    const { outcome, cursor } = await watch(first);
     expect(outcome).toEqual(['put k a']);
     expect(decodeCursor(cursor).positions.map(({ timeMs }) => timeMs)).not.toContain(undefined);
     await set('b');

@@ -178,15 +178,6 @@ test('a repeated request gets the same pin, and one after a restart does not pas
   await expect(c.settle(c.memberOf('n1').get({ ...first, keys: [utf8(keys[0])] }))).rejects.toThrow('has restarted');
 });
 
-test('with an older leader, all groups are cut instead', async () => {
-  await launch();
-  vi.spyOn(c.memberOf(leader), 'pin').mockRejectedValue(new NodeError('UNIMPLEMENTED', 'Unknown call.'));
-  const view = await c.openOf(prefix, leader);
-  expect(c.openCounts()).toEqual([1, 1, 1]);
-  expect(await scan(view)).toEqual(old());
-  await expect(c.get(view, ['b'])).rejects.toMatchObject(OUTSIDE);
-});
-
 test('a first page keeps its snapshot only for further pages, within the limit of its user', async () => {
   await launch(3, { maxSnapshotsPerUser: 2 });
   const first = (options) => c.settle(c.page({ prefix: utf8(prefix), openSnapshot: true, ...options }));

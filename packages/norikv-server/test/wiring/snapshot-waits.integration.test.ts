@@ -105,16 +105,6 @@ test('one expired freeze is free, but a leader refuses a coordinator that ignore
   await expire('rested');
 });
 
-test('the coordinator waits out the cooldown of an older leader, which does not report it', async () => {
-  await launch();
-  const { release } = CommitFreezes.prototype;
-  vi.spyOn(CommitFreezes.prototype, 'release').mockImplementation(async function (request) {
-    return { unconfirmed: (await release.call(this, request)).unconfirmed };
-  });
-  await c.open(c.leaderOf(1));
-  expect(await roundTripsOf(() => c.opening(c.leaderOf(1)))).toBeGreaterThan(9);
-});
-
 test('the coordinator waits for a leader that has refused to freeze, instead of freezing the others again', async () => {
   c = await SnapshotCluster.launch('spread');
   const member = c.memberOf(c.leaderOf(2));

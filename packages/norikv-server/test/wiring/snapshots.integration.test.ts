@@ -457,13 +457,3 @@ describe('limits', () => {
     },
   );
 });
-
-test('closing a made-up view, which needs no grant, does not raise the feature level', async () => {
-  c = new SnapshotCluster(1, 1, {});
-  c.running = ['n1'];
-  await c.bootstrap();
-  const { level } = c.nodes.n1.parts.cluster.meta.state;
-  const { clusterId } = c.nodes.n1.service.cluster();
-  await c.end(encodeView({ kind: 'transaction', user: '', state: utf8('') }, clusterId));
-  expect(c.nodes.n1.parts.cluster.meta.state.level).toBe(level);
-});

@@ -23,21 +23,18 @@ describe('a bootstrap', () => {
     return cluster.bootstrap(options);
   };
 
-  test('takes one group at feature level 3, and tells a node that joins later', async () => {
+  test('takes one group, and tells a node that joins later', async () => {
     await bootstrap({});
     cluster.start('n4');
     await cluster.until(() => isReady(cluster.nodes.n4) && stateOf('n4').hasDefaultGroup);
     cluster.start('n2', { disk: cluster.nodes.n2.kill() });
     await cluster.until(() => cluster.running.every(isReady));
     for (const id of ['n1', 'n2', 'n3', 'n4']) {
-      expect([statusOf(id).groupCount, stateOf(id).hasDefaultGroup, stateOf(id).level]).toEqual([1, true, 3]);
+      expect([statusOf(id).groupCount, stateOf(id).hasDefaultGroup]).toEqual([1, true]);
     }
   });
 
   test.each([
-    ['n1', 'is older', { featureLevel: 11 }, 24],
-    ['n3', 'is older', { featureLevel: 11 }, 24],
-    ['n2', 'holds the level', { config: { holdFeatureLevel: 11 } }, 24],
     ['n2', 'names 24 groups', { config: { replicationGroups: 24, hasDefaultGroups: false } }, 24],
     ['n3', 'has more workers', { config: { replicationGroups: 36 } }, 36],
   ])('takes many groups if %s %s', async (id, _, options, groups) => {
@@ -85,11 +82,9 @@ describe('norikv split', () => {
     expect((await progress(through)).split).toMatchObject({ phase: 'restarting' });
   });
 
-  test('needs --force for a chosen group, whose cancel raises no feature level', async () => {
+  test('needs --force for a chosen group', async () => {
     cluster = await SplitCluster.start(1);
     await expect(request()).rejects.toThrow('add --force');
-    expect(await request({ cancel: true })).toMatchObject({ phase: 'none', automatic: false });
-    expect(stateOf().level).toBe(3);
     await request({ force: true, groups: 2 });
     await cluster.untilSplit(2);
   });
@@ -109,17 +104,13 @@ describe('norikv split', () => {
     cluster.nodes.n2.disk.freeBytes = freeBytes;
     cluster.nodes.n3.kill();
     await expect(request()).rejects.toThrow('Node n3 does not respond. Start it, or replace it.');
-    await restart({ featureLevel: 11 });
-    await expect(request()).rejects.toThrow(/Node n3 runs version .* Upgrade it first/);
-    await restart({ config: { holdFeatureLevel: 11 } });
-    await expect(request()).rejects.toThrow('To release the hold, restart n3');
     await restart({});
     cluster.start('n4');
     await cluster.until(() => isReady(cluster.nodes.n4));
     cluster.nodes.n4.syncMs = 2000;
     await cluster.settle(cluster.nodes.n1.service.decommission('n2', true));
     await expect(request()).rejects.toThrow(/decommission is in progress on n2|n4/);
-    expect([cluster.splitOf().attempt, stateOf().level]).toEqual([0, 3]);
+    expect(cluster.splitOf().attempt).toBe(0);
   });
 
   test('says what it waits for and why it gave up, until it is cancelled', async () => {

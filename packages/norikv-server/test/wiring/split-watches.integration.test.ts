@@ -84,7 +84,7 @@ test('a cursor from before the seal, or from another history, gets COMPACTED (ru
       { timeMs: undefined },
     ].map((other) => ({ positions: [{ ...end, ...other }] }));
     for (const other of [...others, { positions: [end, end] }, { clusterId: new Uint8Array(16) }]) {
-      const cursor = encodeCursor({ ...last, ...other }, true);
+      const cursor = encodeCursor({ ...last, ...other });
       await expect(syncedWatcher(cluster, 'n1', { ...query, cursor })).rejects.toMatchObject(COMPACTED);
     }
   }
@@ -204,15 +204,6 @@ test('a node that has not learned of the split does not permanently refuse a new
 test('a cursor of several groups gets COMPACTED after a rollback to one (rule 23)', async () => {
   const cluster = await start(1);
   const last = decodeCursor((await syncedWatcher(cluster, 'n1', ALL)).last.cursor);
-  const cursor = encodeCursor({ ...last, positions: [...last.positions, ...last.positions] }, true);
+  const cursor = encodeCursor({ ...last, positions: [...last.positions, ...last.positions] });
   await expect(syncedWatcher(cluster, 'n1', { ...ALL, cursor })).rejects.toMatchObject(COMPACTED);
-});
-
-test('a split with a member of feature level 12 stays at that level, and ends the watches (rule 23)', async () => {
-  const cluster = await SplitCluster.start(1, {}, { featureLevel: 12 });
-  onTestFinished(() => cluster.close());
-  const watcher = await syncedWatcher(cluster, 'n1', ALL);
-  await cluster.split();
-  expect(cluster.nodes.n1.parts.cluster.meta.state.level).toBe(12);
-  await expect(resume(cluster, ALL, watcher)).rejects.toMatchObject(COMPACTED);
 });

@@ -11,7 +11,7 @@ import type { NodeConfig } from '../../src/config/node-config.js';
 import type { Admission } from '../../src/core/admission/admission.js';
 import type { QuorumSignal } from '../../src/core/cluster/quorum-signal.js';
 import type { GroupId } from '../../src/domain/cluster/groups.js';
-import { type InspectingHost, startNodeOn } from '../../src/node.js';
+import { type InspectingHost, type RunningNode, startNodeOn } from '../../src/node.js';
 import type { BackupSource } from '../../src/ports/backup.js';
 import type { ContentionSurvey } from '../../src/ports/contention.js';
 import type { KvNode, KvOperations, ReadConsistency } from '../../src/ports/kv.js';
@@ -32,6 +32,8 @@ export interface StartOptions {
   /** Default: the node's ID. */
   readonly host?: string;
   readonly featureLevel?: number;
+  /** The module of `buildReleasedNode`. Default: this build. */
+  readonly build?: { readonly startNodeOn: typeof startNodeOn; readonly TcpTransport: typeof TcpTransport };
   readonly automaticSplitMs?: number;
   readonly memory?: ProcessMemory;
   readonly limits?: InspectingHost['limits'];
@@ -48,6 +50,7 @@ export interface ClusterOptions extends Partial<NodeConfig> {
 /** One process of a node. */
 export interface VirtualNode {
   readonly disk: MemoryFileSystem;
+  running?: RunningNode;
   readonly clock: NodeClock;
   readonly logs: string[];
   /** The duration of a sync. */
@@ -112,6 +115,7 @@ export class VirtualCluster {
     nodeId: string,
     { disk = new MemoryFileSystem(), host = nodeId, featureLevel, encryptionKeys, config, ...rest }: StartOptions = {},
   ): VirtualNode {
+    const { build = { startNodeOn, TcpTransport } } = rest;
     const clock = new NodeClock(this.clock, 0);
     const process = {
       name: host,
@@ -169,7 +173,7 @@ export class VirtualCluster {
         const options = { nodeId, address: formatAddress(bind), descriptor, policy };
         return startGossip(this.#endpoints, this.wires, process, clock, options);
       },
-      peers: (options) => new TcpTransport({ ...options, net: this.net.of(process) }),
+      peers: (options) => new build.TcpTransport({ ...options, net: this.net.of(process) }),
       watchProcess: (_registry, _dir, onSample) => {
         let timer: { cancel(): void };
         const sample = (): void => {
@@ -186,21 +190,25 @@ export class VirtualCluster {
       node.kill();
     };
     const fs = this.keyStreams?.wrap(disk) ?? disk;
-    startNodeOn(
-      sockets,
-      { ...this.#configOf(nodeId, host), ...this.#config, ...config },
-      {
-        logger: { ...silentLogger, info: log, warn: log, error: log },
-        fs,
-        encryptionKeys,
-        clock,
-        random: () => this.#rng.next(),
-        randomBytes: (length) => this.#rng.bytes(length),
-        executor: inlineExecutor(fs),
-        tableReads: { diskReads: this.#diskReads },
-      },
-    )
-      .then((running) => running.failed)
+    build
+      .startNodeOn(
+        sockets,
+        { ...this.#configOf(nodeId, host), ...this.#config, ...config },
+        {
+          logger: { ...silentLogger, info: log, warn: log, error: log },
+          fs,
+          encryptionKeys,
+          clock,
+          random: () => this.#rng.next(),
+          randomBytes: (length) => this.#rng.bytes(length),
+          executor: inlineExecutor(fs),
+          tableReads: { diskReads: this.#diskReads },
+        },
+      )
+      .then((running) => {
+        node.running = running;
+        return running.failed;
+      })
       .then(exit, exit);
     this.nodes[nodeId] = node;
     this.#processes.push(node);

@@ -48,11 +48,3 @@ test('late sweeps clear synced for watches with expiries, which still get their 
   await cluster.clock.advanceAsync(600);
   expect([asking.isSynced, loading.isSynced]).toEqual([true, true]);
 });
-
-test('expiries are refused while a node is too old, and other watches work', async () => {
-  cluster = new VirtualCluster(3, 3);
-  await cluster.bootstrap({ n3: { featureLevel: 7 } });
-  const keys = ['k'];
-  await expect(syncedWatcher(cluster, 'n1', { keys, expiries: true })).rejects.toMatchObject({ code: 'UNIMPLEMENTED' });
-  await syncedWatcher(cluster, 'n1', { keys });
-});

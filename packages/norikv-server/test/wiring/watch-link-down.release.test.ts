@@ -1,11 +1,11 @@
 // Watches while the link between two nodes is down, on real nodes in virtual time. The leaders stay at the ends
-// of the link: by default because the nodes refuse probes, like those of an older release.
+// of the link.
 import { afterEach, expect, test, vi } from 'vitest';
 import { META_GROUP } from '../../src/domain/cluster/groups.js';
 import { NodeError } from '../../src/domain/node-error.js';
 import { PEER_METHOD } from '../../src/ports/peer-calls.js';
 import { add } from '../domain/users/samples.js';
-import { keepLeading, refuseProbes } from '../simulation/broken-link.js';
+import { keepLeading } from '../simulation/broken-link.js';
 import { VirtualCluster } from './virtual-cluster.js';
 import { keyLedBy, put, syncedWatcher, type Watcher, write } from './watcher.js';
 
@@ -14,10 +14,10 @@ let cluster: VirtualCluster;
 afterEach(() => cluster.close());
 
 /** Returns the nodes, with the meta group's leader first, and an existing key that each of them leads. */
-const start = async (size = 3, keepLeaders = refuseProbes): Promise<{ ids: string[]; keys: string[] }> => {
+const start = async (size = 3): Promise<{ ids: string[]; keys: string[] }> => {
   cluster = new VirtualCluster(size, size, { leaderPlacement: 'spread' });
   await cluster.bootstrap();
-  for (const { parts } of Object.values(cluster.nodes)) keepLeaders(parts!);
+  for (const { parts } of Object.values(cluster.nodes)) keepLeading(parts!);
   const leadsMeta = (id: string): number => Number(cluster.nodes[id]!.parts!.opened!.log.control(META_GROUP)?.leads);
   const ids = Object.keys(cluster.nodes).toSorted((a, b) => leadsMeta(b) - leadsMeta(a));
   const keys = ids.map((id) => keyLedBy(cluster, id));
@@ -41,10 +41,10 @@ const LINKS = [
   ["to the meta group's leader", 1, 0, false],
 ];
 
-test.each([refuseProbes, keepLeading].flatMap((how) => LINKS.map((link) => [how.name, ...link, how])))(
-  'with %s, watches continue, load and enable expiries without the link %s',
-  async (_how, _link, from, to, isBothWays, how) => {
-    const { ids, keys } = await start(3, how);
+test.each(LINKS)(
+  'watches continue, load and enable expiries without the link %s',
+  async (_link, from, to, isBothWays) => {
+    const { ids, keys } = await start();
     const [ends, third] = [[ids[from]!, ids[to]!] as const, ids[3 - from - to]!];
     const watchers: Watcher[] = [];
     for (const id of ends) watchers.push(await syncedWatcher(cluster, id, { keys }));
@@ -68,15 +68,15 @@ test.each([refuseProbes, keepLeading].flatMap((how) => LINKS.map((link) => [how.
   },
 );
 
-test('a watch skips a relay of an older release, and replaces one that dies', async () => {
+test('a watch skips a relay that refuses, and replaces one that dies', async () => {
   const { ids, keys } = await start(5);
-  const [metaLeader, serving, target, older, dying] = ids as [string, string, string, string, string];
+  const [metaLeader, serving, target, starting, dying] = ids as [string, string, string, string, string];
   const calls = cluster.nodes[serving]!.parts!.cluster!.calls!;
   const call = calls.call.bind(calls);
-  const refusing = new Set([older, metaLeader]);
+  const refusing = new Set([starting, metaLeader]);
   calls.call = (nodeId, method, ...rest) =>
     method === PEER_METHOD.relay && refusing.has(nodeId)
-      ? Promise.reject(new NodeError('UNIMPLEMENTED', 'Unknown peer call method.'))
+      ? Promise.reject(new NodeError('UNAVAILABLE', 'The node is starting.'))
       : call(nodeId, method, ...rest);
   cluster.partition(serving, [target]);
   const watcher = await syncedWatcher(cluster, serving, { keys, initial: true });
@@ -103,22 +103,4 @@ test("a node without a link to the meta group's leader ends and refuses watches 
   cluster.wires.release();
   await cluster.clock.advanceAsync(15_000);
   await expectDelivery([await syncedWatcher(cluster, ids[1]!, { keys })], ids[0]!, keys, 'healed');
-});
-
-test('a leader that has missed the rise of the feature level logs the expiries of an activated group', async () => {
-  const { ids, keys } = await start();
-  const [metaLeader, cutOff, third] = ids as [string, string, string];
-  const key = keys[2]!;
-  const { router, opened } = cluster.nodes[third]!.parts!;
-  const group = router!.groupOf(new TextEncoder().encode(key));
-  cluster.partition(metaLeader, [cutOff]);
-  const watcher = await syncedWatcher(cluster, third, { keys: [key], expiries: true });
-  await write(cluster, third, put(key, 'x', 5_000));
-  // The other follower misses an entry, so it cannot win the election.
-  cluster.wires.hold(third, metaLeader, 1_000);
-  await write(cluster, third, put(`${key}other`));
-  await cluster.settle(opened!.log.transferLeaderships());
-  await cluster.clock.advanceAsync(7_000);
-  expect(cluster.nodes[cutOff]!.parts!.opened!.store.leads(group)).toBe(true);
-  expect([watcher.changes, watcher.isSynced]).toEqual([[`put ${key} x`, `expire ${key}`], true]);
 });

@@ -330,12 +330,6 @@ describe('under faults', () => {
     expect(watcher.state).toEqual({ ...Object.fromEntries(keys.slice(1).map((key) => [key, '1'])), '{d}9': '2' });
   });
 
-  test('is refused while a node is too old', async () => {
-    cluster = new VirtualCluster(3, 3);
-    await cluster.bootstrap({ n3: { featureLevel: 5 } });
-    expect((await watch('n1', { prefixes: [''] })).error?.code).toBe('UNIMPLEMENTED');
-  });
-
   test('starts 1,024 groups that were never used', async () => {
     await start(1, 1024);
     const watcher = await watch('n1', { prefixes: [''] });

@@ -52,9 +52,6 @@ export const WORK_TIMEOUT_MS: Readonly<Record<BackupMethod, number>> = {
   readReplica: 120_000,
 };
 
-/** What a release that lacks the method does not support. */
-export const featureOf = (method: BackupMethod): string => (method === 'readReplica' ? '--salvage' : 'backups');
-
 type Refused = Extract<ReservationResult, { kind: 'refused' }>;
 
 const REFUSALS: Readonly<Record<Refused['reason'], ReplicaRefusal>> = {

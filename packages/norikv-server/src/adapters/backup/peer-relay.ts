@@ -5,7 +5,7 @@ import { PEER_CALLS } from '../../domain/peer-calls/call-table.js';
 import type { BackupSource } from '../../ports/backup.js';
 import type { CallHandler, PeerCalls } from '../../ports/peer-calls.js';
 import { protobufCaller, protobufHandler } from '../peer/protobuf-call.js';
-import { type BackupCall, backupClient, backupHandlers, featureOf, WORK_TIMEOUT_MS } from './messages.js';
+import { type BackupCall, backupClient, backupHandlers, WORK_TIMEOUT_MS } from './messages.js';
 
 const NOT_RELAYED = 'This backup method is not relayed.';
 
@@ -22,18 +22,14 @@ export const relayedMember = (calls: PeerCalls | undefined, nodeId: string): Bac
     try {
       return await response;
     } catch (error) {
-      throw nameMember(nodeId, asNodeError(error), featureOf(localName));
+      throw nameMember(nodeId, asNodeError(error));
     }
   };
   const client = backupClient(call);
   return { ...client.node(nodeId), recordBackup: (timeMs) => client.recordBackup(timeMs) };
 };
 
-const nameMember = (nodeId: string, cause: NodeError, feature: string): NodeError => {
-  if (cause.code === 'UNIMPLEMENTED') {
-    const message = `Node ${nodeId} runs an older release that does not support ${feature}. Upgrade it.`;
-    return new NodeError('UNAVAILABLE', message, { cause });
-  }
+const nameMember = (nodeId: string, cause: NodeError): NodeError => {
   const isNamed = cause.message.toLowerCase().includes(`node ${nodeId.toLowerCase()} `);
   const { code, message, retryAfterMs } = cause;
   return isNamed ? cause : new NodeError(code, `Node ${nodeId}: ${message}`, { cause, retryAfterMs });

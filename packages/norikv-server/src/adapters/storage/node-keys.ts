@@ -34,12 +34,6 @@ export const loadNodeKeys = async (
   });
   if (keys?.current === undefined) return keys;
   const needed = await neededKeyIds(fs, dir);
-  if (config.holdFeatureLevel && needed.length === 0) {
-    throw new ConfigError('INVALID_CONFIG', [
-      'hold-feature-level: earlier releases cannot read an encrypted data directory, so encryption would prevent a ' +
-        'rollback; remove the hold, or start without encryption keys',
-    ]);
-  }
   if (!needed.includes(keys.current.id)) await assertKeyRetrievable(keySourceOf(config), keys, options);
   if (options.warn !== undefined) for (const exposure of await keyExposures(config, dir)) options.warn(exposure);
   if ((config.tls ?? 'off') === 'off' && config.insecure) {

@@ -17,7 +17,7 @@
 
 import type { Clock } from 'nori-io';
 import { abortable, sleep } from '../../core/time/waiting.js';
-import { USERS_LEVEL } from '../../domain/cluster/features.js';
+import { FEATURE_LEVEL } from '../../domain/cluster/features.js';
 import type { GroupId } from '../../domain/cluster/groups.js';
 import { NodeError } from '../../domain/node-error.js';
 import { asSentence } from '../../domain/punctuation.js';
@@ -228,11 +228,12 @@ const reserveLogs = async (
 
 const headerOf = (
   { layout, users, isSourceEncrypted }: RecoveryPlan,
-  latest: Backup | undefined,
+  _latest: Backup | undefined,
   nowMs: number,
 ): BackupHeader => ({
   timeMs: Math.floor(nowMs),
-  featureLevel: Math.max(layout.featureLevel, latest?.featureLevel ?? 0, users.table.revision > 0 ? USERS_LEVEL : 0),
+  // A survivor's meta state can lag behind the entries of the data groups, which have at most this build's level.
+  featureLevel: Math.max(layout.featureLevel, FEATURE_LEVEL),
   groupOfShard: layout.groupOfShard,
   groupCount: layout.groupCount,
   hasDefaultGroup: layout.hasDefaultGroup,

@@ -1,18 +1,13 @@
 import { version as VERSION } from '../../../package.json';
 import { sha256 } from '../../adapters/process/sha256.js';
-import { GroupStateMachine } from '../../core/state-machine/group-state-machine.js';
-import { splitSnapshot } from '../../core/store/snapshot-format.js';
 import { capabilitiesOf } from '../../domain/cluster/capabilities.js';
-import { EXPIRY_LEVEL, SPLIT_LEVEL, TRANSACTIONS_LEVEL, WORKERS_LEVEL } from '../../domain/cluster/features.js';
+import { FEATURE_LEVEL } from '../../domain/cluster/features.js';
 import type { MemberId } from '../../domain/cluster/hosts.js';
-import { ByteReader } from '../../domain/codec/byte-reader.js';
 import { toHex } from '../../domain/codec/hex.js';
-import { decodeEntryFormat, RAISED_LIMITS_FORMAT } from '../../domain/kv/command.js';
 import { BackupError } from '../backup-error.js';
 import type { Backup, BackupReader } from '../repository/backup.js';
 import { checkFeatureLevel } from './archived-groups.js';
 import { type PlannedNode, placeReplicas } from './initial-cluster.js';
-import { asRestoreError } from './restore-error.js';
 
 const HOUR_MS = 3_600_000;
 /** Bounds how far a node's clock, and so its first term, can be from the plan's. */
@@ -70,7 +65,7 @@ export interface PlanRequest {
   readonly randomBytes: (length: number) => Uint8Array;
 }
 
-/** Needs only the manifest, unless the backup is a recovery. @throws BackupError */
+/** Needs only the manifest. @throws BackupError */
 export const makePlan = async (request: PlanRequest): Promise<RestorePlan> => {
   const { reader, groupCount, replaces, nowMs, randomBytes } = request;
   const { backup } = reader;
@@ -78,9 +73,6 @@ export const makePlan = async (request: PlanRequest): Promise<RestorePlan> => {
   const members = request.members.toSorted((a, b) => (a.id < b.id ? -1 : 1));
   const { replacedClusterId = backup.clusterId, newestClusterId = backup.clusterId } = request.predecessors ?? {};
   const isDirect = replacedClusterId === backup.clusterId && newestClusterId === backup.clusterId;
-  const dataLevel = await levelOfData(reader).catch((error: unknown) => {
-    throw asRestoreError(error, `Cannot read backup ${backup.id}`, undefined, 'Nothing was written.');
-  });
   return {
     release: capabilitiesOf(VERSION).encoded,
     createdAtMs: Math.floor(nowMs),
@@ -89,7 +81,7 @@ export const makePlan = async (request: PlanRequest): Promise<RestorePlan> => {
     replaces,
     ...(!isDirect && { predecessors: { replacedClusterId, newestClusterId } }),
     term: termAfter(backup, nowMs),
-    featureLevel: Math.max(dataLevel, members.some(({ workers }) => workers > 1) ? WORKERS_LEVEL : 0),
+    featureLevel: FEATURE_LEVEL,
     members,
     groups: placeReplicas(members, groupCount, backup.replicationFactor),
     ...(request.hasDefaultGroup && { hasDefaultGroup: true }),
@@ -122,40 +114,6 @@ const termAfter = (backup: Backup, nowMs: number): number => {
   // The cut's time stands in only for a clock that is evidently behind: it would give two restores the same term.
   const isBehind = nowS <= Math.max(termMin, UNSET_CLOCK_MAX_S);
   return isBehind ? Math.max(nowS, termMin, Math.floor(backup.timeMs / 1000)) : nowS;
-};
-
-/**
- * A recovery takes its level from a survivor's meta state, which can lag behind the entries of the data groups. The
- * formats of their applied states and entries show what the restored ones need.
- */
-const levelOfData = async (reader: BackupReader): Promise<number> => {
-  const { kind, featureLevel, groups, groupCount } = reader.backup;
-  if (kind !== 'recovery' || featureLevel >= (groupCount === 1 ? SPLIT_LEVEL : EXPIRY_LEVEL)) return featureLevel;
-  let level = featureLevel;
-  const raise = (hasEffects: boolean, hasExpiries: boolean, hasRaisedLimits: boolean): void => {
-    if (hasRaisedLimits) level = Math.max(level, SPLIT_LEVEL);
-    level = Math.max(level, hasEffects ? TRANSACTIONS_LEVEL : 0, hasExpiries ? EXPIRY_LEVEL : 0);
-  };
-  for (const group of groups.keys()) {
-    const chunks = reader.snapshot(group)[Symbol.asyncIterator]();
-    try {
-      const { appliedState } = await splitSnapshot(group, { [Symbol.asyncIterator]: () => chunks });
-      const machine = GroupStateMachine.fromAppliedState(group, appliedState);
-      raise(machine.recordsEffects, machine.expiriesSince !== undefined, machine.hasRaisedLimits);
-    } finally {
-      await chunks.return?.();
-    }
-  }
-  for await (const { entries } of reader.entries([...groups.keys()])) {
-    for (const { data } of entries) {
-      if (data.length === 0) continue;
-      const from = new ByteReader(data);
-      from.varint();
-      const format = decodeEntryFormat(from);
-      raise(format > 2, format > 3, format === RAISED_LIMITS_FORMAT);
-    }
-  }
-  return level;
 };
 
 /** The cluster whose place the plan's cluster takes. Null without `--replace`. */

@@ -1,4 +1,3 @@
-import { CROSS_SHARD_LEVEL } from '../../domain/cluster/features.js';
 import { evenRanges, type GroupId, groupIndexOf, SHARD_COUNT } from '../../domain/cluster/groups.js';
 import type { MemberId } from '../../domain/cluster/hosts.js';
 import type { Backup } from '../repository/backup.js';
@@ -80,8 +79,7 @@ export class Share {
     logBytes = Math.max(logBytes, measured.logBytes);
     const roundBytes = Math.max(0, ...(this.regrouping?.roundBytes ?? []));
     // The homes of prepared transactions in other shares are replayed one at a time.
-    const mayHaveHomes = backup.featureLevel >= CROSS_SHARD_LEVEL || backup.kind === 'recovery';
-    const others = mayHaveHomes ? [...backup.groups.keys()].filter((group) => !this.#sources.has(group)) : [];
+    const others = [...backup.groups.keys()].filter((group) => !this.#sources.has(group));
     const homeBytes = Math.max(0, ...others.map((group) => archivedBytes(backup, [group])));
     return Math.ceil(dataBytes + roundBytes + homeBytes + Math.min(HEADROOM_BYTES_MAX, logBytes + dataBytes / 4));
   }

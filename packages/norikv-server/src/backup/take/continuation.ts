@@ -18,7 +18,7 @@ export const reservationAfter = (group: GroupId, end: LogEnd, backupTimeMs: numb
   return { group, after: position, time };
 };
 
-/** Whether the response to {@link reservationAfter} shows another history. Older nodes ignore the time. */
+/** Whether the response to {@link reservationAfter} shows another history. */
 export const hasDiverged = ({ checksum }: LogEnd, result: ReservationResult): boolean =>
   result.kind === 'refused'
     ? result.reason === 'diverged'

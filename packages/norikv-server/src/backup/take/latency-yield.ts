@@ -15,7 +15,7 @@ const TOLERATED_MS = 1;
  *
  * The lowest p99 that a node has reported stands for its latency without the backup. The share drops to its minimum
  * when a node's p99 is clearly above that, and when a node first reports clients. Otherwise it grows in steps. Nodes
- * without clients, older nodes and nodes that do not respond leave it at 1. Pausing the reads during flushes and
+ * without clients and nodes that do not respond leave it at 1. Pausing the reads during flushes and
  * compactions only slows the backup, and does not improve p99.
  */
 export class LatencyYield {

@@ -8,11 +8,11 @@ import { Backup, ErrorDetailSchema, errorCodeName, isSuccessorClusterId, Meta, t
 import {
   type BackupMethod,
   backupClient,
-  featureOf,
   type RequestInit,
   type Response,
   WORK_TIMEOUT_MS,
 } from '../../adapters/backup/messages.js';
+import { BASE_RELEASE } from '../../domain/cluster/features.js';
 import { hostOf } from '../../domain/cluster/hosts.js';
 import { NodeError } from '../../domain/node-error.js';
 import { asSentence } from '../../domain/punctuation.js';
@@ -275,7 +275,7 @@ class EndpointRouter {
     try {
       return await callService(this.#session, address, Backup, call, this.#agent);
     } catch (error) {
-      throw cause === undefined || isCredentialFailure(error) ? error : toNodeError(address, method, cause, timeoutMs);
+      throw cause === undefined || isCredentialFailure(error) ? error : toNodeError(address, cause, timeoutMs);
     }
   }
 }
@@ -295,11 +295,9 @@ const mostTelling = (failures: readonly unknown[]): unknown =>
   failures.find((error) => !isUnavailable(error)) ??
   failures[0];
 
-const toNodeError = (address: string, method: BackupMethod, cause: ConnectError, timeoutMs: number): NodeError => {
+const toNodeError = (address: string, cause: ConnectError, timeoutMs: number): NodeError => {
   if (cause.code === Code.Unimplemented) {
-    const message =
-      `${address} does not support ${featureOf(method)}: it runs an older release of NoriKV, ` +
-      'or is not the client port of a node. Upgrade all nodes, or check --endpoints.';
+    const message = `${address} is not the client port of a node, or runs a release before ${BASE_RELEASE}. Check --endpoints.`;
     return new EndpointError('UNIMPLEMENTED', message, { cause });
   }
   const [detail] = cause.findDetails(ErrorDetailSchema);

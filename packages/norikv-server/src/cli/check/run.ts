@@ -36,7 +36,7 @@ class RemoteCheck {
   readonly #results: GroupCheck[] = [];
   /** Undefined until a node has sent its plan. */
   #remaining: Set<number> | undefined;
-  /** That of the first plan. 0 until then, and from an older node. */
+  /** That of the first plan. 0 until then. */
   #groupCount = 0;
   /** Why the last node that had begun the check did not complete it. */
   #interruption = '';
@@ -60,7 +60,6 @@ class RemoteCheck {
     const request = { ...this.#options, groups: [...(this.#remaining ?? this.#options.groups)] };
     try {
       await followAdminStream(this.#session, endpoint, {
-        command: 'check',
         work: 'check',
         open: (admin, signal) => admin.check(request, { signal }),
         onMessage: ({ event }) => {

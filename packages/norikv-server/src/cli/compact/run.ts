@@ -91,7 +91,6 @@ class RemoteCompaction {
     const request = { ...this.#options, runId: this.#runId, nodeIds: [...(this.#remaining ?? this.#options.nodeIds)] };
     this.#endpoint = endpoint;
     await followAdminStream(this.#session, endpoint, {
-      command: 'compact',
       work: 'compaction',
       open: (admin, signal) => admin.compact(request, { signal }),
       signal: this.#stop.signal,

@@ -97,7 +97,7 @@ const statusOf = async (session: SessionOptions, endpoint: string | undefined): 
 
 const lastHourOf = async (session: SessionOptions, http: string | undefined): Promise<string> => {
   const frame = http === undefined ? undefined : await wholeFrame(session, http);
-  if (frame?.type !== 'cluster') throw new Error('it did not respond, or runs an older version');
+  if (frame?.type !== 'cluster') throw new Error('it did not respond');
   return JSON.stringify(frame.report);
 };
 

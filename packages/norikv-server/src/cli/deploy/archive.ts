@@ -28,6 +28,3 @@ export const readArchive = async (path: string): Promise<Archive> => {
   }
   throw usageFailure(`--archive: ${path} cannot be used (${why}); give the file that \`npm run pack\` writes`);
 };
-
-export const isOlder = (version: string, than: string): boolean =>
-  version.localeCompare(than, 'en', { numeric: true }) < 0;

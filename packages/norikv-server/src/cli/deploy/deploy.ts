@@ -3,10 +3,10 @@
 // example, if a run ends after the first of three machines, the next finds that one up to date and continues with the
 // second.
 import { setTimeout as sleep } from 'node:timers/promises';
+import { isOlder } from '../../domain/cluster/features.js';
 import { usageFailure } from '../failure.js';
 import { writeError } from '../output.js';
 import { INSTALLED } from '../prepare/folder.js';
-import { isOlder } from './archive.js';
 import { type Fleet, idsOf, say } from './fleet.js';
 import type { Machine } from './machine.js';
 
@@ -42,6 +42,7 @@ export const deploy = async (fleet: Fleet, request: DeployRequest): Promise<void
   const upgrading = machinesToUpgrade(fleet, request);
   const changes = await fleet.check(machines, upgrading, []);
   assertOneCluster(fleet);
+  if (upgrading.length > 0 && !request.downgrades) await assertUpgradable(fleet);
   const restarting = request.restarts ? machines.filter(isRunning) : [];
   for (const [at, machine] of machines.entries()) {
     const isNew = changes[at]!.includes(`${INSTALLED}/certs/tls.key`) && changes[at]!.includes('/etc/norikv.yaml');
@@ -92,6 +93,16 @@ const assertOneCluster = (fleet: Fleet): void => {
   throw fleet.failure(
     `The machines hold different clusters: ${holding.map(({ id, state }) => `${id} has ${state.cluster}`).join(', ')}`,
     '`norikv restore-cluster --switch-to ID` runs one of them on all, and puts the other data aside.',
+  );
+};
+
+/** The restart of a cluster's only node is a full stop. */
+const assertUpgradable = async (fleet: Fleet): Promise<void> => {
+  const obstacle = fleet.folders.length > 1 && (await fleet.upgradeObstacle(fleet.machines.filter(isRunning)));
+  if (!obstacle) return;
+  throw fleet.failure(
+    obstacle,
+    'For a full stop, run `systemctl stop norikv` on every machine, and repeat this command.',
   );
 };
 

@@ -15,6 +15,7 @@ import { CERTS, endpointOf, type Folder, refusal } from '../prepare/folder.js';
 import { prepareFolders } from '../prepare/node-folders.js';
 import { checkSafeToStop } from '../safe-to-stop.js';
 import type { SessionOptions } from '../session.js';
+import { upgradeObstacle } from '../upgrade-obstacle.js';
 import { type Archive, readArchive } from './archive.js';
 import { Machine } from './machine.js';
 import { runOwnCommand } from './own-command.js';
@@ -179,6 +180,21 @@ export class Fleet {
     return typeof view === 'string' ? [] : distinctHosts(view.nodes.map(({ nodeId }) => nodeId));
   }
 
+  /** Why an upgraded node could not run beside these machines' nodes. Undefined if it could. */
+  async upgradeObstacle(running: readonly Machine[]): Promise<string | undefined> {
+    const statuses = (await Promise.all(running.map((each) => this.status(each)))).filter(
+      (each) => typeof each !== 'string',
+    );
+    const views = await Promise.all(
+      running.map(({ folder }) => viewOf(this.session, endpointOf(folder.config)).catch(messageOf)),
+    );
+    const installed = running.map(({ id, state }) => ({ nodeId: id, version: state.version }));
+    return upgradeObstacle(
+      [...installed, ...views.flatMap((view) => (typeof view === 'string' ? [] : view.nodes))],
+      statuses,
+    );
+  }
+
   /**
    * Waits until the nodes are ready, and returns their cluster's ID.
    * @param options.mustBeReady if false, waits only until they respond
@@ -223,7 +239,7 @@ export class Fleet {
 
   untilSafeToStop({ id }: Machine, checksRestart: boolean): Promise<void> {
     return this.#until(async () => {
-      const verdict = await checkSafeToStop(this.session, id, checksRestart).catch(messageOf);
+      const verdict = await checkSafeToStop(this.session, id, { checksRestart, mayUpgrade: false }).catch(messageOf);
       const reasons = typeof verdict === 'string' ? [asSentence(verdict)] : verdict.reasons;
       return reasons.length === 0 ? [] : [`${id} is not safe to stop.`, ...reasons];
     });

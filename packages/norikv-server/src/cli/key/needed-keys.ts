@@ -43,7 +43,7 @@ export const needsOfNodes = (nodes: readonly NodeKeys[]): Needs => {
   const unneeded: string[] = [];
   for (const { nodeId, ready, encryption } of nodes) {
     if (!ready) throw unknown(`node ${nodeId} is not ready`);
-    if (encryption === undefined) throw unknown(`node ${nodeId} runs an older release`);
+    if (encryption === undefined) throw unknown(`node ${nodeId} does not report its keys`);
     for (const { keyId } of encryption.keys.filter((key) => key.keyId !== PLAINTEXT)) {
       const old = encryption.oldKeys.find((key) => key.keyId === keyId);
       if (old?.released) unneeded.push(keyId);

@@ -2,7 +2,6 @@
 import { type GroupPlan, groupsFrom, type RecoveryPlan } from '../../backup/recover/plan.js';
 import type { Cancellation } from '../../backup/recover/recover.js';
 import type { BackupSummary } from '../../backup/repository/backup.js';
-import { CROSS_SHARD_LEVEL } from '../../domain/cluster/features.js';
 import { distinctHosts, hostOf, wholeHosts } from '../../domain/cluster/hosts.js';
 import { formatTime } from '../backup/time.js';
 import { formatTable } from '../output.js';
@@ -53,8 +52,7 @@ const warningsOf = (plan: RecoveryPlan): string[] => {
     );
   }
   const damaged = groups.flatMap(({ group, hasQuorum }) => (hasQuorum ? [] : group));
-  // Without its quorum, the survivors' meta state may lack the level.
-  if (damaged.length > 0 && (plan.layout.featureLevel >= CROSS_SHARD_LEVEL || !hasMetaQuorum)) {
+  if (damaged.length > 0 && plan.layout.groupCount > 1) {
     warnings.push(
       `A transaction over several groups may be applied in part if it wrote to any of ${formatRanges(damaged)}. ` +
         'norikv restore lists those that it can detect.',

@@ -46,7 +46,7 @@ const sendRequest = async (session: SessionOptions, request: SplitRequest): Prom
   /** A node's refusal says more than the failure to reach a later endpoint. */
   let refusal: unknown;
   const send = async (endpoint: string): Promise<SplitStatus> => {
-    // `Split` has `UNIMPLEMENTED` also for a hold, and for another node that is too old.
+    // Only a node that responds can refuse.
     await progressAt(session, endpoint);
     const { split } = await callAdmin(session, endpoint, (admin) => admin.split(request, { timeoutMs })).catch(
       (error: unknown) => Promise.reject((refusal = error)),
@@ -58,13 +58,8 @@ const sendRequest = async (session: SessionOptions, request: SplitRequest): Prom
 
 const progressAt = async (session: SessionOptions, endpoint: string): Promise<SplitProgress> => {
   const { timeoutMs } = session;
-  try {
-    const { split, downMembers } = await callAdmin(session, endpoint, (admin) => admin.getSplit({}, { timeoutMs }));
-    return { split: split && splitStatusOf(split), downMembers };
-  } catch (error) {
-    if (!(error instanceof CommandFailure) || error.code !== 'UNIMPLEMENTED') throw error;
-    throw new CommandFailure(error.code, `${endpoint} runs a version without norikv split. Upgrade the cluster first.`);
-  }
+  const { split, downMembers } = await callAdmin(session, endpoint, (admin) => admin.getSplit({}, { timeoutMs }));
+  return { split: split && splitStatusOf(split), downMembers };
 };
 
 type Progress = SplitProgress & { readonly split: SplitStatus };

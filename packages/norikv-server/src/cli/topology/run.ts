@@ -18,15 +18,7 @@ const SILENCE_MS = 60_000;
 type Admin = Parameters<Parameters<typeof callAdmin>[2]>[0];
 
 const statusAt = (session: SessionOptions, endpoint: string): Promise<GetTopologyResponse> =>
-  callAdmin(session, endpoint, (admin) => admin.getTopology({}, { timeoutMs: session.timeoutMs })).catch(
-    (error: unknown) => {
-      if (!(error instanceof CommandFailure) || error.code !== 'UNIMPLEMENTED') throw error;
-      throw new CommandFailure(
-        error.code,
-        `${endpoint} runs a version without this command. Upgrade the cluster first.`,
-      );
-    },
-  );
+  callAdmin(session, endpoint, (admin) => admin.getTopology({}, { timeoutMs: session.timeoutMs }));
 
 const readStatus = (session: SessionOptions): Promise<GetTopologyResponse> =>
   callAnyEndpoint(session, (endpoint) => statusAt(session, endpoint));
@@ -36,7 +28,7 @@ const record = (session: SessionOptions, set: (admin: Admin) => Promise<{ revisi
   /** A node's refusal says more than the failure to reach a later endpoint. */
   let refusal: unknown;
   const send = async (endpoint: string): Promise<bigint> => {
-    // A change has `UNIMPLEMENTED` also for a hold, and for another node that is too old.
+    // Only a node that responds can refuse.
     await statusAt(session, endpoint);
     return (await callAdmin(session, endpoint, set).catch((error) => Promise.reject((refusal = error)))).revision;
   };

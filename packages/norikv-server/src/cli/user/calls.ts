@@ -15,7 +15,7 @@ const CHANGE_ID_LIMIT = 2 ** 48;
 /** The node itself waits up to 7 s for a quorum and for the other nodes. */
 const AWAIT_TIMEOUT_MS_MIN = 8_000;
 /** Every node would give these responses too. */
-const FINAL_CODES = ['INVALID_ARGUMENT', 'ALREADY_EXISTS', 'VERSION_MISMATCH', 'OUTCOME_UNKNOWN', 'UNIMPLEMENTED'];
+const FINAL_CODES = ['INVALID_ARGUMENT', 'ALREADY_EXISTS', 'VERSION_MISMATCH', 'OUTCOME_UNKNOWN'];
 
 export type Change = NonNullable<MessageInitShape<typeof ChangeUserRequestSchema>['change']>;
 

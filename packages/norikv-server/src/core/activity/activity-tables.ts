@@ -65,4 +65,4 @@ export const activityTables = (report: ActivityJson): ActivityTable[] => {
 
 /** Undefined if all members have reported. */
 export const describeMissing = ({ missing }: ActivityJson): string | undefined =>
-  missing.length === 0 ? undefined : `Not sampled, because down, busy or on an older release: ${missing.join(', ')}.`;
+  missing.length === 0 ? undefined : `Not sampled, because down or busy: ${missing.join(', ')}.`;

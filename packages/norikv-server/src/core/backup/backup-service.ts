@@ -1,4 +1,3 @@
-import { MARKED_IDS_LEVEL } from '../../domain/cluster/features.js';
 import type { GroupConfig } from '../../domain/cluster/group-config.js';
 import { type GroupId, REPLICATION_FACTOR } from '../../domain/cluster/groups.js';
 import type { MetaState } from '../../domain/cluster/meta-state.js';
@@ -87,7 +86,6 @@ export class BackupService implements BackupSource {
     const { level, groupOfShard, groups, nodes, split, hasDefaultGroup, settings } = meta.state;
     const { replicationFactor = 0 } = settings ?? {};
     const members = [...nodes.keys()].sort();
-    const marksAssignedIds = [...nodes.values()].every(({ capabilities }) => capabilities.level >= MARKED_IDS_LEVEL);
     return {
       nodeId: this.#nodeId,
       clusterId,
@@ -101,7 +99,7 @@ export class BackupService implements BackupSource {
       // An operator who has turned the automatic split off has chosen one group.
       ...(hasDefaultGroup && !split.wasCancelled && { hasDefaultGroup }),
       ...(replicationFactor > REPLICATION_FACTOR && { replicationFactor }),
-      ...(marksAssignedIds && { marksAssignedIds }),
+      marksAssignedIds: true,
       ...(split.phase === 'done' && { isSplit: true }),
     };
   }

@@ -1,4 +1,3 @@
-import { EXPIRY_LEVEL, TRANSACTIONS_LEVEL } from '../../domain/cluster/features.js';
 import { countGroups, type GroupId } from '../../domain/cluster/groups.js';
 import { positionOf, type TimedPosition } from '../../domain/kv/timed-position.js';
 import { asNodeError, NodeError } from '../../domain/node-error.js';
@@ -42,7 +41,6 @@ export interface ReplicaChangesDependencies {
   readonly effects: EffectStorage;
   readonly expiries: Pick<Expiries, 'isLate' | 'untilSwept'>;
   readonly logHistory: () => LogHistory;
-  readonly level: () => number;
   readonly logger: Logger;
 }
 
@@ -100,11 +98,11 @@ export class ReplicaChanges implements ChangeHistory, EffectSink {
     withExpiries = false,
     ranges: KeyRanges = NO_RANGES,
   ): Promise<TimedPosition> {
-    const { groups, level, expiries } = this.#deps;
+    const { groups, expiries } = this.#deps;
     const isActive = (): boolean =>
       withExpiries ? this.expiriesSince(group) !== undefined : groups.settledMachine(group)?.recordsEffects === true;
     await groups.reads.barrier(group);
-    if (!isActive() && level() >= (withExpiries ? EXPIRY_LEVEL : TRANSACTIONS_LEVEL)) {
+    if (!isActive()) {
       const error = await new Promise((settled) => groups.writes.barrier(group, deadlineMs, settled));
       if (error !== undefined) throw error;
     }

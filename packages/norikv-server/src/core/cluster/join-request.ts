@@ -1,8 +1,7 @@
 import type { Clock } from 'nori-io';
-import { TOPOLOGY_LEVEL } from '../../domain/cluster/features.js';
 import type { MemberId } from '../../domain/cluster/hosts.js';
 import { isStartOf, logOf, type NodeStart, successorNumber } from '../../domain/cluster/incarnation.js';
-import { describeHolds, membersWith } from '../../domain/cluster/level-gate.js';
+import { nextLevelStep } from '../../domain/cluster/level-step.js';
 import type { MetaState } from '../../domain/cluster/meta-state.js';
 import { asNodeError } from '../../domain/node-error.js';
 import { asClause } from '../../domain/punctuation.js';
@@ -65,7 +64,7 @@ export class JoinRequest {
 
   /**
    * One attempt. Undefined: try again.
-   * @throws StartupError `KEY_REQUIRED`, or `NODE_ID_KNOWN` if a member cannot reuse ids
+   * @throws StartupError `KEY_REQUIRED`, or `PROTOCOL_MISMATCH` beside a member below the base level
    */
   async poll(): Promise<JoinPermit | undefined> {
     const { clock, client, directory, incarnation, reachable, stored } = this.#deps;
@@ -74,6 +73,8 @@ export class JoinRequest {
     await Promise.allSettled(reachable().map(async (nodeId) => this.#learn(await client.fetch(nodeId))));
     const state = this.#state;
     if (state?.settings === undefined) return this.#waitForMembers();
+    const step = nextLevelStep(state, (id) => directory.releaseOf(id));
+    if (step.type === 'refuse') throw new StartupError('PROTOCOL_MISMATCH', step.why);
     const { groupCount } = state.settings;
     const registered = state.nodes.get(directory.nodeId);
     const formerNumber = registered?.number ?? state.removedNodes.get(directory.nodeId);
@@ -81,7 +82,6 @@ export class JoinRequest {
     if (registered !== undefined && this.#isOwn(registered.incarnation)) {
       return { groupCount, memberNumber: successorNumber(registered.incarnation) || undefined };
     }
-    this.#checkLevels(state);
     if (directory.descriptor.phase !== 'applying') directory.announce({ phase: 'applying' });
     try {
       const node = directory.describe(incarnation, state);
@@ -111,23 +111,6 @@ export class JoinRequest {
     return stored?.start !== undefined && isStartOf(registered, stored.start);
   }
 
-  #checkLevels(state: MetaState): void {
-    const { clusterId, directory } = this.#deps;
-    const holds = describeHolds(TOPOLOGY_LEVEL, membersWith(state, directory.self(state)));
-    if (holds !== undefined) {
-      throw new StartupError(
-        'NODE_ID_KNOWN',
-        `This data directory is blank, and cannot take over the ID ${directory.nodeId} in cluster ${clusterId}. ` +
-          `${holds} To keep the hold, start this node with its own data directory, or with another --node-id.`,
-      );
-    }
-    for (const { id, capabilities } of state.nodes.values()) {
-      // The meta leader waits for a member that has not registered yet.
-      if (id === directory.nodeId || !capabilities.isKnown || capabilities.level >= TOPOLOGY_LEVEL) continue;
-      throw cannotReuseId(directory.nodeId, clusterId, `node ${id} (version ${capabilities.version})`);
-    }
-  }
-
   #waitForMembers(): undefined {
     if (!this.#isLogDue(LOG_INTERVAL_MS)) return;
     const { directory, logger } = this.#deps;
@@ -152,12 +135,3 @@ export class JoinRequest {
     return true;
   }
 }
-
-/** The refusal of an applicant by a cluster with a member below {@link TOPOLOGY_LEVEL}. */
-export const cannotReuseId = (nodeId: MemberId, clusterId: string, member: string): StartupError =>
-  new StartupError(
-    'NODE_ID_KNOWN',
-    `Cluster ${clusterId} has or had a node ${nodeId}, but this data directory is blank, and ${member} is too old ` +
-      'to admit an empty node under a known ID. Upgrade all nodes first, start this one with its own data ' +
-      'directory, or use another --node-id.',
-  );

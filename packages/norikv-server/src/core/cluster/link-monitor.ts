@@ -1,7 +1,6 @@
 import type { Clock, TimerHandle } from 'nori-io';
 import { countHosts, hostOf } from '../../domain/cluster/hosts.js';
 import type { MetaState } from '../../domain/cluster/meta-state.js';
-import { asNodeError } from '../../domain/node-error.js';
 import { FAILOVER_MS } from '../../domain/timing.js';
 import type { ContactReport } from '../../ports/contact.js';
 import type { LinkState, PeerLinks, ProbeResponse, Probes, ReachedNode, Standing } from '../../ports/leader-fitness.js';
@@ -37,9 +36,6 @@ const NOTICE_MS = 2 * ROUND_MS;
 /** A peer's report is renewed, and dropped, at these ages. */
 const RENEW_ROUNDS = 2;
 const EXPIRE_ROUNDS = 6;
-
-/** An older release refuses a probe, which proves the link too. */
-export const OLDER_RELEASE: ProbeResponse = { hostsMissing: 0 };
 
 /** The time from a doubt about a link to the next response over it. */
 interface Outage {
@@ -207,7 +203,7 @@ export class LinkMonitor {
       if (this.#isUnlinked(id) || (reported !== undefined && this.round - reported.round < RENEW_ROUNDS)) continue;
       this.#deps.probes.exchange(id, own, CALL_TIMEOUT_MS).then(
         (report) => this.accept(report),
-        // The next round calls again. An older or starting peer has no report.
+        // The next round calls again. A starting peer has no report.
         () => {},
       );
     }
@@ -248,7 +244,7 @@ export class LinkMonitor {
     }
   }
 
-  /** What a peer has read on its bulk connection from this node. Undefined: no response, or an older release. */
+  /** What a peer has read on its bulk connection from this node. Undefined: no response. */
   async bulkBytesAt(nodeId: string): Promise<number | undefined> {
     return (await this.#probe(nodeId))?.bulkBytes;
   }
@@ -262,7 +258,7 @@ export class LinkMonitor {
     const request = { ...this.standing, requestedBy: '', padding: PADDING, echoesPadding: bothWays };
     return this.#deps.probes.probe(nodeId, request, PADDED_TIMEOUT_MS).then(
       () => true,
-      (error: unknown) => asNodeError(error).code === 'UNIMPLEMENTED',
+      () => false,
     );
   }
 
@@ -345,9 +341,7 @@ export class LinkMonitor {
     const { clock, probes } = this.#deps;
     if (!this.isConnected(nodeId)) return undefined;
     const sentMs = clock.monotonic();
-    const response = await probes
-      .probe(nodeId, { ...this.standing, requestedBy }, timeoutMs)
-      .catch((error: unknown) => (asNodeError(error).code === 'UNIMPLEMENTED' ? OLDER_RELEASE : undefined));
+    const response = await probes.probe(nodeId, { ...this.standing, requestedBy }, timeoutMs).catch(() => undefined);
     if (response === undefined) return undefined;
     this.#clear(nodeId);
     const peer = this.#peers.get(nodeId);

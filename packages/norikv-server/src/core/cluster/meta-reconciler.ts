@@ -1,9 +1,7 @@
-import { TOPOLOGY_LEVEL } from '../../domain/cluster/features.js';
 import { REPLICATION_FACTOR, SHARD_COUNT } from '../../domain/cluster/groups.js';
 import type { MemberId } from '../../domain/cluster/hosts.js';
 import { zonedLayout } from '../../domain/cluster/layout.js';
 import { initialGathering } from '../../domain/cluster/leader-plan.js';
-import { holdsBelow } from '../../domain/cluster/level-gate.js';
 import { isSameNode } from '../../domain/cluster/meta-command.js';
 import type { MetaResult, MetaState } from '../../domain/cluster/meta-state.js';
 import { nextVoterChange } from '../../domain/cluster/meta-voters.js';
@@ -60,10 +58,8 @@ export class MetaReconciler extends PeriodicTask {
   protected async runOnce(): Promise<void> {
     const { state, control } = this.#deps;
     const group = control();
-    if (state().settings === undefined) {
-      if (group?.leads === true) await this.#bootstrap();
-      return;
-    }
+    if (state().settings === undefined && group?.leads === true) await this.#bootstrap();
+    if (state().settings === undefined) return;
     // Track downtime as a follower too, so that a new leader does not miss that a node was back in between.
     this.#downtime.update(state().nodes.keys());
     const lost = new Set([...state().nodes.keys()].filter(this.#isLost));
@@ -84,24 +80,21 @@ export class MetaReconciler extends PeriodicTask {
     const form = { type: 'form', settings, members: initialMembers } as const;
     const zoneOf = (id: string): string => directory.announcedZoneOf(id) ?? '';
     const zones = initialMembers.map(zoneOf);
-    // A zone also proves that its node can read this variant of the command.
-    const zoned =
-      zones.includes('') || holdsBelow(directory.self().capabilities, TOPOLOGY_LEVEL)
-        ? {}
-        : { zoned: { zones, layout: zonedLayout(initialMembers, groupCount, settings.replicationFactor, zoneOf) } };
+    const zoned = zones.includes('')
+      ? {}
+      : { zoned: { zones, layout: zonedLayout(initialMembers, groupCount, settings.replicationFactor, zoneOf) } };
     const first = { ...form, ...zoned, ...(hasDefaultGroup && { hasDefaultGroup }) };
     const commands = [first, ...(startsGathered ? initialGathering(first) : [])];
     await Promise.all(commands.map((command) => client.propose(command, SLOW_FAILOVER_MS)));
   }
 
-  /** Records this node's zone if it has changed. That waits until no member is too old or holds the level. */
+  /** Records this node's zone if it has changed. */
   async #recordZone(): Promise<void> {
     const { directory, client, isFenced } = this.#deps;
     const state = this.#deps.state();
     const { nodeId: id, descriptor } = directory;
     const zone = descriptor.zone ?? '';
-    if (!this.#isConfirmed || state.zoneOf(id) === zone || state.supportedLevel < TOPOLOGY_LEVEL || isFenced?.())
-      return;
+    if (!this.#isConfirmed || state.zoneOf(id) === zone || isFenced?.()) return;
     await client.propose({ type: 'set-zone', id, zone }, SLOW_FAILOVER_MS);
   }
 

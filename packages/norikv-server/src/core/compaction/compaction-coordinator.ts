@@ -133,6 +133,5 @@ const inOrder = (members: Iterable<MemberId>): MemberId[] =>
   });
 
 const explain = ({ code, message }: NodeError): string => {
-  if (code === 'UNIMPLEMENTED') return 'It runs a version without norikv compact. Upgrade it first.';
   return code === 'UNAVAILABLE' ? 'It is down or cannot be reached. Compact it when it is back.' : message;
 };

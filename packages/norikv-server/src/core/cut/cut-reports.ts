@@ -52,13 +52,6 @@ export class CutReports {
       }),
     );
     const others = missing.length === 1 ? '' : ` (and ${missing.length - 1} more)`;
-    const older = failures.find(({ error }) => error.code === 'UNIMPLEMENTED');
-    if (older !== undefined) {
-      const message =
-        `Raft group ${older.group}${others} has no leader that supports backups: node ${older.nodeId} runs an older ` +
-        'release. Finish the upgrade, then retry.';
-      return new NodeError('UNAVAILABLE', message);
-    }
     const [failure] = failures;
     const cause = failure === undefined ? '' : ` Node ${failure.nodeId} did not report: ${failure.error.message}`;
     const message =

@@ -69,11 +69,6 @@ export class Expiries {
     });
   }
 
-  /** Whether any replica reports expiries. */
-  get isActive(): boolean {
-    return this.#replicas.size > 0;
-  }
-
   /** Takes on a replica if it reports expiries. Call it before the replica applies a further entry. */
   open(machine: GroupStateMachine): void {
     if (machine.expiriesSince === undefined || this.#isStopped || this.#replicas.has(machine.group)) return;

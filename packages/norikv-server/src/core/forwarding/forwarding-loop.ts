@@ -152,8 +152,6 @@ export class ForwardingLoop {
       if (cause === refused) return { error: refused };
       const error = asNodeError(cause);
       const leader = [refused.leader, refusal.leader].find((it) => it?.id === target) ?? { id: target, address: '' };
-      // An older release cannot take forwarded requests. The caller gets the leader hint.
-      if (error.code === 'UNIMPLEMENTED') throw notForwarded(leader, 'It runs an older release.');
       if (error.isLost || error.code === 'INTERNAL') request.onUnknownOutcome?.(target, cause);
       if (error.code !== 'UNAVAILABLE') throw error;
       return { error: notForwarded(leader, error.message), isCallFailure: !(error instanceof LeaderReplaced) };

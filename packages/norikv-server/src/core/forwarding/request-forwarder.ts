@@ -2,7 +2,6 @@ import type { Clock } from 'nori-io';
 import type { Counter, Meter } from 'nori-observe';
 import type { GroupId } from '../../domain/cluster/groups.js';
 import type { Holder } from '../../domain/holders.js';
-import { expiryUnsupported, haveExpiry, withoutValue } from '../../domain/kv/read.js';
 import { isLongPoll, type TxnResult, txnBytes } from '../../domain/kv/txn.js';
 import { isViewRead, type TxnMessage } from '../../domain/kv/txn-message.js';
 import { limitsOf, type MemoryLimits } from '../../domain/memory-limits.js';
@@ -328,16 +327,9 @@ export class RequestForwarder implements KvOperations {
         encodeForwarded({ timeoutMs, holder: query.holder, operation: { ...query, kind: 'scan' } }),
       settle: ([result]) => {
         if (result?.kind !== 'page') fail(result?.kind === 'failed' ? result.error : missingResult());
-        else if (!query.withExpiry || haveExpiry(result.page.entries)) resolve(asRequested(result.page, query));
-        else fail(expiryUnsupported(`The leader of Raft group ${group}`));
+        else resolve(result.page);
       },
       fail,
     };
   }
 }
-
-/** An older node ignores `keysOnly` and `countOnly`. */
-const asRequested = ({ entries, nextToken, count }: ScanPage, { keysOnly, countOnly }: ScanQuery): ScanPage => {
-  if (countOnly) return { entries: [], nextToken, count: count ?? entries.length };
-  return { entries: keysOnly ? entries.map(withoutValue) : entries, nextToken };
-};

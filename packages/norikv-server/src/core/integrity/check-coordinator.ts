@@ -135,7 +135,7 @@ export class CheckCoordinator {
       await this.#send(run, reports, ['waiting'], { kind: 'poll', session });
       const reason = has(reports, 'captured')
         ? 'the replica is behind, or is still being copied to the node'
-        : 'the group committed no entry: its leader is missing, too old or refuses writes';
+        : 'the group committed no entry: its leader is missing or refuses writes';
       for (const [nodeId, { state }] of reports) {
         if (state === 'captured') run.slowNodes.delete(nodeId);
         if (state !== 'waiting' || clock.monotonic() < dueMs + timeoutOf(run, nodeId)) continue;
@@ -215,8 +215,7 @@ export class CheckCoordinator {
       const response = calls!.call(nodeId, PEER_METHOD.check, encodeCheckStep(step), timeoutOf(run, nodeId));
       return decodeReplicaReport(await response);
     } catch (error) {
-      const { code, message, isLost } = asNodeError(error);
-      if (code === 'UNIMPLEMENTED') return failed('the node runs a version without the consistency check');
+      const { message, isLost } = asNodeError(error);
       if (!isLost) return failed(`the call failed: ${asClause(message)}`);
       if (run.slowNodes.has(nodeId)) return failed('the node does not respond');
       run.slowNodes.add(nodeId);

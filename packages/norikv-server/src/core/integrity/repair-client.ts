@@ -1,7 +1,7 @@
 // The calls that a node makes to repair a replica: finding a source, and reading its snapshot.
 import type { Clock } from 'nori-io';
 import type { GroupId } from '../../domain/cluster/groups.js';
-import { asNodeError, NodeError } from '../../domain/node-error.js';
+import { NodeError } from '../../domain/node-error.js';
 import {
   decodeRepairOffer,
   encodeRepairStep,
@@ -28,7 +28,7 @@ const READS_IN_FLIGHT = { min: 4, max: 12 };
 /** Nodes respond at different moments, so healthy replicas of a busy group differ by some entries. */
 const LAG_ENTRIES_MAX = 1_000;
 
-type Obstacle = RepairRefusal | 'unreachable' | 'older';
+type Obstacle = RepairRefusal | 'unreachable';
 
 /** Completes "node n2 …". */
 const OBSTACLES: Readonly<Record<Obstacle, string>> = {
@@ -37,7 +37,6 @@ const OBSTACLES: Readonly<Record<Obstacle, string>> = {
   behind: 'is behind',
   busy: 'is busy, stopping or out of disk space',
   unreachable: 'does not respond',
-  older: 'runs a release without repair',
 };
 
 /** The node to copy from, or why there is none. */
@@ -90,9 +89,9 @@ export class RepairClient {
     let offer: RepairOffer;
     try {
       offer = decodeRepairOffer(await this.#call(nodeId, { kind: 'probe', group: this.#group }, PROBE_TIMEOUT_MS));
-    } catch (error) {
+    } catch {
       this.#signal.throwIfAborted();
-      return asNodeError(error).code === 'UNIMPLEMENTED' ? 'older' : 'unreachable';
+      return 'unreachable';
     }
     if (offer.kind !== 'ready') return offer.kind;
     return offer.position.index + LAG_ENTRIES_MAX < appliedIndex ? 'behind' : offer;

@@ -62,7 +62,7 @@ export class LeaderReplaced extends NodeError {
  *  1. The local replica, at each change of its role or leader.
  *  2. Announcements. A new leader tells the members that have no replica of its group.
  *  3. Responses: redirects, and the groups that a member reports as its own to a scan, view, watch or cut.
- *  4. A search, because an announcement can be lost and older releases send none. While a caller waits for a group
+ *  4. A search, because an announcement can be lost. While a caller waits for a group
  *     whose leader no local replica knows, its members are asked what they lead. That also starts an unused group.
  *
  * **A request** takes these steps:

@@ -10,15 +10,6 @@ import type { KeyState, LockKey } from './lock-key.js';
 const POLL_MAX_MS = 1_500;
 /** How long a waiter without an open poll keeps its place. */
 const ABSENCE_MAX_MS = 1_000;
-/** How long the key stays free when it is the turn of older SDKs, whose waiters do not queue. */
-const UNQUEUED_TURN_MS = 250;
-/**
- * Older SDKs claim only when they see the key free, which it never is while the queue hands it on. So after this many
- * handovers and this much time, the queue leaves it free for a moment: a *gap*.
- */
-const GAP_AFTER_HANDOVERS = 4;
-const GAP_AFTER_MS = 2_000;
-const GAP_MS = 20;
 
 /** A claim that has neither been proposed nor answered. */
 interface Poll {
@@ -67,18 +58,12 @@ export class LockQueue {
   #claiming: Waiter | undefined;
   #isReading = false;
   #isReadOutdated = false;
-  /** The place that all waiters share whose SDK does not queue. */
-  #unqueuedTicket = Number.POSITIVE_INFINITY;
-  /** Until when the key is left to them. */
-  #gapUntilMs = 0;
-  #lastGapMs: number;
-  #handoversSinceGap = 0;
   #usedMs: number;
 
   constructor(key: LockKey, clock: Clock) {
     this.key = key;
     this.#clock = clock;
-    this.#lastGapMs = this.#usedMs = clock.monotonic();
+    this.#usedMs = clock.monotonic();
   }
 
   get size(): number {
@@ -108,7 +93,7 @@ export class LockQueue {
     const lock = request.txn.lock!;
     const nowMs = this.#clock.monotonic();
     this.#usedMs = nowMs;
-    this.#observe(state);
+    this.#state = state;
     let waiter = this.#byId.get(id);
     if (waiter === undefined) {
       const isTry = lock.waiter.length === 0;
@@ -145,13 +130,8 @@ export class LockQueue {
     if (held === undefined || this.#claiming !== undefined) return;
     if (ifVersion !== undefined && (ifVersion.term !== held.term || ifVersion.index !== held.index)) return;
     const first = this.#first();
-    if (first?.poll === undefined || this.key.leadership.graceMs > 0 || this.#gapBefore(first) > 0) return;
+    if (first?.poll === undefined || this.key.leadership.graceMs > 0) return;
     void this.#claim(first, first.poll.request.txn);
-  }
-
-  /** A claim without `lock` was rejected. */
-  onUnqueuedWaiter(): void {
-    if (this.size > 0) this.#unqueuedTicket = Math.min(this.#unqueuedTicket, this.key.leadership.ticket(0));
   }
 
   /** Reads the key, which may have changed. */
@@ -162,7 +142,7 @@ export class LockQueue {
     try {
       while (this.#isReadOutdated && this.size > 0 && this.#claiming === undefined) {
         this.#isReadOutdated = false;
-        this.#observe(await this.key.read(this.#clock.monotonic() + POLL_MAX_MS));
+        this.#state = await this.key.read(this.#clock.monotonic() + POLL_MAX_MS);
         if (!this.#isReadOutdated) this.#advance();
       }
     } catch (error) {
@@ -190,11 +170,6 @@ export class LockQueue {
   /** Fails the open polls. Their waiters keep their places. */
   fail(error: unknown): void {
     for (const waiter of this.#waiters) this.#takePoll(waiter)?.reject(error);
-  }
-
-  #observe(state: KeyState | undefined): void {
-    this.#state = state;
-    if (state !== undefined) this.#gapUntilMs = 0;
   }
 
   #add(id: string, ticket: number, holder: Holder): Waiter {
@@ -242,28 +217,6 @@ export class LockQueue {
     this.#takePoll(waiter)?.resolve(notAcquired(this.#state?.version, waiter.ticket));
   }
 
-  /** How long the key must stay free for SDKs that do not queue, before this waiter gets it. */
-  #gapBefore({ ticket }: Waiter): number {
-    if (ticket > this.#unqueuedTicket) return UNQUEUED_TURN_MS;
-    if (this.#handoversSinceGap < GAP_AFTER_HANDOVERS || Number.isFinite(this.#unqueuedTicket)) return 0;
-    return this.#clock.monotonic() - this.#lastGapMs >= GAP_AFTER_MS ? GAP_MS : 0;
-  }
-
-  /** Returns whether the key is left to SDKs that do not queue. */
-  #leavesGap(first: Waiter): boolean {
-    const nowMs = this.#clock.monotonic();
-    const gapMs = this.#gapBefore(first);
-    if (gapMs > 0) {
-      this.#unqueuedTicket = Number.POSITIVE_INFINITY;
-      this.#handoversSinceGap = 0;
-      this.#lastGapMs = nowMs;
-      this.#gapUntilMs = nowMs + gapMs;
-      // A timer may fire a millisecond early.
-      this.#clock.setTimer(gapMs + 1, () => this.#advance(), { unref: true });
-    }
-    return nowMs < this.#gapUntilMs;
-  }
-
   /** Proposes the next claim, if one is due. */
   #advance(): void {
     if (this.#claiming !== undefined) return;
@@ -276,7 +229,7 @@ export class LockQueue {
     }
     const first = this.#first();
     if (first?.poll === undefined) return;
-    if (first.ticket !== 0 && (this.key.leadership.graceMs > 0 || this.#leavesGap(first))) return;
+    if (first.ticket !== 0 && this.key.leadership.graceMs > 0) return;
     void this.#claim(first, first.poll.request.txn);
   }
 
@@ -287,9 +240,8 @@ export class LockQueue {
     try {
       const result = await this.key.claim(waiter.id, txn, request);
       isDone = result.ok;
-      if (result.ok) this.#observe(result.writes[0]);
-      else this.#observe(result.current && { version: result.current, expiresAtMs: 0 });
-      if (result.ok && request.txn.lock!.ticket !== 0) this.#handoversSinceGap++;
+      if (result.ok) this.#state = result.writes[0];
+      else this.#state = result.current && { version: result.current, expiresAtMs: 0 };
       resolve(result.ok ? result : notAcquired(result.current, waiter.hasLeft ? 0 : waiter.ticket));
     } catch (error) {
       isDone = request.cancelled;

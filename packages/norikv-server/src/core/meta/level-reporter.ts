@@ -1,6 +1,4 @@
 import type { Gauge, Meter } from 'nori-observe';
-import { TOPOLOGY_LEVEL } from '../../domain/cluster/features.js';
-import { describeHolds } from '../../domain/cluster/level-gate.js';
 import type { NodeDescription } from '../../domain/cluster/meta-command.js';
 import type { MetaState } from '../../domain/cluster/meta-state.js';
 import type { FeatureLevelStatus } from '../../ports/feature-gate.js';
@@ -9,7 +7,7 @@ import type { Logger } from '../../ports/logger.js';
 export interface LevelReporterDependencies {
   readonly meter: Meter;
   readonly logger: Logger;
-  readonly config: { readonly holdFeatureLevel?: number; readonly zone?: string };
+  readonly config: { readonly holdFeatureLevel?: number };
   readonly state: () => MetaState;
   /** The record that this start registers. */
   readonly self: () => NodeDescription;
@@ -35,7 +33,7 @@ export class LevelReporter {
       current: meter.gauge(
         'cluster_feature_level',
         {},
-        { help: 'Feature level in use. It rises with upgrades, and with the first use of a newer feature.' },
+        { help: 'Feature level in use. It rises once all members support a higher one.' },
       ),
       supported: meter.gauge(
         'cluster_feature_level_supported',
@@ -80,7 +78,7 @@ export class LevelReporter {
   }
 
   #log({ current, heldAt, heldBy, configuredHold }: FeatureLevelStatus): void {
-    const { config, logger, state } = this.#deps;
+    const { logger } = this.#deps;
     if (configuredHold > 0 && configuredHold < current && !this.#hasWarned) {
       this.#hasWarned = true;
       logger.warn(
@@ -92,8 +90,6 @@ export class LevelReporter {
     if (heldAt === this.#loggedHold) return;
     this.#loggedHold = heldAt;
     logger.info({ heldBy }, `The feature level is ${heldAt > 0 ? `held at ${heldAt}` : 'no longer held'}`);
-    const holds = config.zone && describeHolds(TOPOLOGY_LEVEL, [...state().nodes.values()]);
-    if (holds) logger.warn({ zone: config.zone }, `This node waits to record its zone. ${holds}`);
   }
 }
 

@@ -1,14 +1,9 @@
 import type { Clock } from 'nori-io';
 import { capabilitiesOf } from '../../domain/cluster/capabilities.js';
+import { BASE_LEVEL } from '../../domain/cluster/features.js';
 import { META_GROUP } from '../../domain/cluster/groups.js';
 import type { MemberId } from '../../domain/cluster/hosts.js';
-import {
-  COMMAND_LEVELS,
-  holdsBelow,
-  levelRefusal,
-  membersWith,
-  type NodeVersion,
-} from '../../domain/cluster/level-gate.js';
+import type { NodeVersion } from '../../domain/cluster/meta-command.js';
 import { decodeMetaCommand, encodeMetaCommand, type MetaCommand } from '../../domain/cluster/meta-command.js';
 import { type MetaRefusal, type MetaResult, MetaState } from '../../domain/cluster/meta-state.js';
 import { plaintextRefusal } from '../../domain/cluster/plaintext-gate.js';
@@ -21,10 +16,13 @@ import type { GroupControl } from '../../ports/group-control.js';
 import { PEER_METHOD, type PeerCalls } from '../../ports/peer-calls.js';
 import type { ReplicatedLog } from '../../ports/replicated-log.js';
 import type { LeaderLocator } from '../leaders/leader-locator.js';
+import { BELOW_BASE_LEVEL } from './base-level.js';
 import { MetaGroup, MetaProposal } from './meta-group.js';
 
 const CALL_TIMEOUT_MS = FAILOVER_MS;
 const RETRY_DELAY_MS = 200;
+/** The commands that bootstrap a cluster, and that bring it to the base level. */
+const BEFORE_BASE_LEVEL: readonly MetaCommand['type'][] = ['form', 'prefer', 'register', 'raise-level'];
 
 export interface MetaClientDependencies {
   readonly clock: Clock;
@@ -59,16 +57,12 @@ export class MetaClient {
 
   /**
    * Proposes a command, and retries until it is applied or the timeout expires. Commands are idempotent.
-   * @throws NodeError `UNAVAILABLE` on timeout, `UNIMPLEMENTED` while a member is too old to apply the command or
-   *   holds the feature level below it, `QUORUM_UNAVAILABLE` while the node is fenced
+   * @throws NodeError `UNAVAILABLE` on timeout, `QUORUM_UNAVAILABLE` while the node is fenced
    */
   async propose(command: MetaCommand, timeoutMs: number): Promise<MetaResponse> {
     const fenced = this.#fenceErrorFor(command);
     if (fenced !== undefined) throw fenced;
-    const { clock, leaders, self } = this.#deps;
-    // The leader may not know of this node's hold yet.
-    if (self !== undefined && holdsBelow(self().capabilities, levelNeededBy(command)))
-      throw this.#levelRefusalOf(command);
+    const { clock, leaders } = this.#deps;
     const deadlineMs = clock.monotonic() + timeoutMs;
     for (;;) {
       const { revision } = leaders;
@@ -77,12 +71,7 @@ export class MetaClient {
         const retry = withHigherHold(command, response.result);
         return retry === undefined ? response : this.propose(retry, deadlineMs - clock.monotonic());
       } catch (error) {
-        let failure = asNodeError(error);
-        // A leader that is too old cannot decode the command, or takes a node with a hold for an old one.
-        if (failure.code === 'UNIMPLEMENTED' || failure.code === 'INTERNAL') {
-          failure = this.#levelRefusalOf(command) ?? failure;
-        }
-        if (failure.code === 'UNIMPLEMENTED') throw failure;
+        const failure = asNodeError(error);
         if (clock.monotonic() + RETRY_DELAY_MS > deadlineMs) {
           throw new NodeError('UNAVAILABLE', `The meta group did not commit the change in time: ${failure.message}`, {
             cause: error,
@@ -107,10 +96,10 @@ export class MetaClient {
     const { meta, replacementObstacle, self } = this.#deps;
     const log = this.#deps.log();
     if (log === undefined) throw new NodeError('UNAVAILABLE', 'The node is starting.');
-    const refusal = this.#fenceErrorFor(command) ?? this.#levelRefusalOf(command);
+    const refusal = this.#fenceErrorFor(command) ?? this.#levelErrorFor(command);
     if (refusal !== undefined) throw refusal;
     if (command.type === 'join' || command.type === 'replace-node') {
-      const why = plaintextRefusal(command.node, membersWith(meta.state, self?.()));
+      const why = plaintextRefusal(command.node, meta.state.membersWith(self?.()));
       if (why !== undefined) return { ok: false, code: 'NO_KEYS', why };
     }
     if (command.type === 'replace-node' && meta.state.removedNodes.get(command.node.id) !== command.formerNumber) {
@@ -124,11 +113,10 @@ export class MetaClient {
     });
   }
 
-  /** A command above a member's level must not enter the log: an older release would exit when it read the entry. */
-  #levelRefusalOf(command: MetaCommand): NodeError | undefined {
-    const { meta, self } = this.#deps;
-    const replaced = command.type === 'replace-node' ? command.node.id : undefined;
-    return levelRefusal(levelNeededBy(command), meta.state, self?.(), replaced);
+  /** Below the base level a member may be unable to read a command, or may yet be rolled back. */
+  #levelErrorFor({ type }: MetaCommand): NodeError | undefined {
+    if (this.#deps.meta.state.level >= BASE_LEVEL || BEFORE_BASE_LEVEL.includes(type)) return undefined;
+    return new NodeError('UNAVAILABLE', `${BELOW_BASE_LEVEL}.`);
   }
 
   /** A fenced node still registers its starts, because peers refuse a node that has had unregistered ones. */
@@ -163,19 +151,13 @@ export class MetaClient {
   }
 }
 
-const levelNeededBy = (command: MetaCommand): number =>
-  Math.max(COMMAND_LEVELS[command.type], command.type === 'raise-level' ? command.level : 0);
-
-/**
- * The next attempt of a node that was refused for holding a level that the cluster has passed without its knowledge.
- * It tries each level in turn, because the state in a response has no users, and so may show too low a level.
- */
+/** The next attempt of a node that was refused for holding a level that the cluster has passed without its knowledge. */
 const withHigherHold = (command: MetaCommand, result: MetaResult): MetaCommand | undefined => {
   if (result.ok || result.code !== 'TOO_OLD') return undefined;
   if (command.type !== 'register' && command.type !== 'join') return undefined;
   const { node } = command;
   const { version, level, buildLevel, keyUse } = node.capabilities;
-  if (!holdsBelow(node.capabilities, buildLevel)) return undefined;
+  if (level >= buildLevel) return undefined;
   const capabilities = capabilitiesOf(version, { buildLevel, hold: level + 1, keyUse });
   return { ...command, node: { ...node, capabilities } };
 };

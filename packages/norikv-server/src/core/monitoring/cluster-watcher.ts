@@ -195,7 +195,7 @@ export class ClusterWatcher implements ClusterWatch {
       if (peers === undefined || nodeId === own || !reachable.has(nodeId)) continue;
       requestReport(peers, nodeId, this.#newestMs(nodeId)).then(
         (report) => this.#store(nodeId, report, clock.monotonic()),
-        // The node's report is hidden after a while. Older versions do not implement this call.
+        // The node's report is hidden after a while.
         () => {},
       );
     }

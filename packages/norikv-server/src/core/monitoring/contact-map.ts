@@ -17,7 +17,7 @@ export interface GroupContact {
 /**
  * The links and leaders of the cluster at one moment, from the reports of this node and its peers.
  *
- * A peer without a report sees no fault or runs an older release. Its links and replicas are assumed to work.
+ * A peer without a report sees no fault. Its links and replicas are assumed to work.
  */
 export class ContactMap {
   readonly #reports: ReadonlyMap<string, { unlinked: Set<string>; leaderless: Set<number>; isDiskStalled: boolean }>;

@@ -37,7 +37,7 @@ export interface EncryptionMonitorDependencies {
 export class EncryptionMonitor {
   readonly #deps: EncryptionMonitorDependencies;
   readonly #poller: PeerPoller;
-  /** By member. An older release reports no status. */
+  /** By member. */
   readonly #reports = new Map<string, { readonly atMs: number; readonly status: EncryptionStatus | undefined }>();
 
   constructor(deps: EncryptionMonitorDependencies) {

@@ -5,7 +5,7 @@ import { requestReport } from './cluster-watcher.js';
 
 const RETRY_MS = 1000;
 
-/** `report` is undefined if the peer has disconnected, is starting, or is too old to report. */
+/** `report` is undefined if the peer has disconnected or is starting. */
 type ReportListener = (nodeId: string, report: NodeReport | undefined) => void;
 
 /** Requests each peer's report, without its history, when the peer connects and then at an interval. */

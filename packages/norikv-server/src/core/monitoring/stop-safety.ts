@@ -107,11 +107,7 @@ const linkObstacles = (statuses: MemberStatuses, remains: (id: MemberId) => bool
 const metaObstacles = ({ nodes }: Placement, host: HostId, isReady: (id: MemberId) => boolean): string[] => {
   const voters = nodes.filter(({ metaVoter }) => metaVoter).map((node) => node.nodeId);
   const down = (voters.length > 0 ? voters : nodes.map((node) => node.nodeId)).filter((id) => !isReady(id));
-  // An older node does not name the voters, of which there are at most five.
-  const isAtRisk =
-    voters.length === 0
-      ? down.length >= 2
-      : voters.includes(mainWorkerOf(host)) && 2 * (down.length + 1) >= voters.length;
+  const isAtRisk = voters.includes(mainWorkerOf(host)) && 2 * (down.length + 1) >= voters.length;
   if (!isAtRisk) return [];
   if (down.length === 0) return [`The meta group would lose its majority: its only voters are ${voters.join(', ')}.`];
   return [`The meta group could lose its majority: ${down.join(', ')} ${down.length === 1 ? 'is' : 'are'} not ready.`];

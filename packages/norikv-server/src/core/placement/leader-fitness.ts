@@ -6,7 +6,7 @@ import type { FitnessStatus, Impairment, ProbeRequest, ProbeResponse, Standing }
 import type { LoadSource } from '../../ports/load-reports.js';
 import type { Logger } from '../../ports/logger.js';
 import type { ReplicatedLog } from '../../ports/replicated-log.js';
-import { type LinkMonitor, OLDER_RELEASE } from '../cluster/link-monitor.js';
+import type { LinkMonitor } from '../cluster/link-monitor.js';
 import { BulkLaneCheck } from './bulk-lane-check.js';
 import { Cooldown } from './cooldown.js';
 import { DiskComparison } from './disk-comparison.js';
@@ -65,7 +65,7 @@ export interface LeaderFitnessDependencies extends QuorumProbationDependencies {
  * - Penalties steer leadership transfers, and in an election only order replicas with equal logs. A lost, late or
  *   repeated probe can misplace a leader for some seconds, but cannot leave a group without one.
  * - A minority that no third node reaches impairs nobody, whether it is down, starting or behind a firewall.
- * - Nothing is stored. An older release takes no penalty and probes for nobody, but its refusal proves a link.
+ * - Nothing is stored.
  */
 export class LeaderFitness {
   readonly #deps: LeaderFitnessDependencies;
@@ -75,7 +75,6 @@ export class LeaderFitness {
   readonly #probation: QuorumProbation;
   readonly #cooldowns: Readonly<Record<Impairment['reason'], ImpairmentCooldown>>;
   readonly #impairedPeers = new Map<string, { readonly standing: Standing; readonly atMs: number }>();
-  readonly #olderPeers = new Set<string>();
   #surveyedPenalty = 0;
 
   constructor(deps: LeaderFitnessDependencies) {
@@ -113,8 +112,6 @@ export class LeaderFitness {
   }
 
   onProbed(nodeId: string, response: ProbeResponse): void {
-    if (response === OLDER_RELEASE) this.#olderPeers.add(nodeId);
-    else this.#olderPeers.delete(nodeId);
     if (response.syncMs === undefined || hostOf(nodeId) === hostOf(this.#links.standing.nodeId)) return;
     this.#disk.notePeer(nodeId, response.syncMs, this.#deps.clock.monotonic());
   }
@@ -184,11 +181,9 @@ export class LeaderFitness {
     for (const nodeId of this.#links.others.filter((id) => cutOff.includes(hostOf(id)))) {
       if (!this.#impairedPeers.has(nodeId)) standings.push(withoutLink(nodeId));
     }
-    // An older release would keep returning leaderships. Any other node offers one only as a last resort.
-    const hasOlderPeer = isImpaired && this.#links.others.some((id) => this.#olderPeers.has(id));
     // With these faults, the probes that carry the penalty may be lost too.
     const { replication, quorum } = this.#cooldowns;
-    this.#deps.log.setStandings(standings, hasOlderPeer || (replication.impairment ?? quorum.impairment) !== undefined);
+    this.#deps.log.setStandings(standings, (replication.impairment ?? quorum.impairment) !== undefined);
   }
 
   /** All nodes expect a group's preferred leader to start it on first use, and only a started group can move. */

@@ -1,4 +1,3 @@
-import { TOPOLOGY_LEVEL } from '../../domain/cluster/features.js';
 import type { GroupConfig } from '../../domain/cluster/group-config.js';
 import { type GroupId, groupIndexOf, META_GROUP, REPLICATION_FACTOR } from '../../domain/cluster/groups.js';
 import { canHold, countHosts, hostOf, sharingHosts } from '../../domain/cluster/hosts.js';
@@ -191,7 +190,7 @@ export class PlacementReconciler extends PeriodicTask {
     const state = this.#deps.state();
     const availability = this.#availabilityOf(nodeId);
     if (availability === 'gone' && this.#isAwaited(nodeId, state)) return 'awaited';
-    if (availability !== 'up' || state.supportedLevel < TOPOLOGY_LEVEL) return availability;
+    if (availability !== 'up') return availability;
     const announced = this.#deps.directory.announcedZoneOf(nodeId);
     return announced === undefined || announced === state.zoneOf(nodeId) ? 'up' : 'down';
   };

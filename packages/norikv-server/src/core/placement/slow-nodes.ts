@@ -62,7 +62,7 @@ export class SlowNodes {
     const { calls } = this.#options;
     const body = new TextEncoder().encode(nodeId);
     for (const peer of calls?.reachable() ?? []) {
-      // The report is repeated, and an older node does not know the method.
+      // The report is repeated.
       calls!.call(peer, PEER_METHOD.reportSlowNode, body, REPORT_INTERVAL_MS).catch(() => {});
     }
   }

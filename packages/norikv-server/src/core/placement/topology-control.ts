@@ -1,9 +1,8 @@
 import type { Clock } from 'nori-io';
-import { TOPOLOGY_CHOICE_LEVEL } from '../../domain/cluster/features.js';
 import { groupIdAt, META_GROUP } from '../../domain/cluster/groups.js';
 import { distinctHosts, hostOf, type MemberId, mainWorkerOf } from '../../domain/cluster/hosts.js';
-import { levelRefusal, type NodeVersion } from '../../domain/cluster/level-gate.js';
 import { planLowering } from '../../domain/cluster/lowering.js';
+import type { NodeVersion } from '../../domain/cluster/meta-command.js';
 import type { MetaState } from '../../domain/cluster/meta-state.js';
 import { additionsFor, replicaLoads } from '../../domain/cluster/placement-plan.js';
 import {
@@ -63,10 +62,10 @@ export class TopologyControl {
 
   /**
    * @returns the revision that has the choice
-   * @throws NodeError `INVALID_ARGUMENT`, `UNAVAILABLE`, or `UNIMPLEMENTED` for an old member or a held feature level
+   * @throws NodeError `INVALID_ARGUMENT`, `UNAVAILABLE`
    */
   async change(change: TopologyChange): Promise<number> {
-    const { clock, log, client, self } = this.#deps;
+    const { clock, log, client } = this.#deps;
     const barrier = log.readBarrier(META_GROUP).then(() => true);
     if ((await within(clock, FAILOVER_MS, barrier).catch(() => false)) !== true) {
       throw new NodeError('UNAVAILABLE', 'The node cannot reach a majority of the cluster. Nothing was changed.');
@@ -81,15 +80,13 @@ export class TopologyControl {
       throw refusal(`The replication factor must be ${REPLICATION_FACTORS.join(' or ')}.`);
     }
     if (isRecorded) return revision;
-    const tooOld = levelRefusal(TOPOLOGY_CHOICE_LEVEL, state, self());
-    if (tooOld?.code === 'UNIMPLEMENTED') throw tooOld;
     const command =
       'leaderZones' in change
         ? this.#zonesCommand(change.leaderZones, revision)
         : await this.#replicasCommand(change.replicationFactor, revision);
     const { result, state: after } = await client.propose(command, SLOW_FAILOVER_MS);
     if (result.ok) return after.topology.revision;
-    throw result.code === 'TOO_OLD' ? new NodeError('UNIMPLEMENTED', result.why) : refusal(result.why);
+    throw refusal(result.why);
   }
 
   #zonesCommand(zones: readonly string[], revision: number): TopologyCommand {
@@ -154,7 +151,7 @@ export class TopologyControl {
     const reports = await this.#reports();
     const confirms = (report: NodeReport, groupIndex: number): boolean => {
       const { replication } = report;
-      // An older release does not say, but then the factor has never been changed.
+      // A node that is starting does not say.
       if (replication === undefined) return topology.revision === 0;
       return replication.epoch >= epoch && !replication.pendingGroups.includes(groupIdAt(groupIndex));
     };

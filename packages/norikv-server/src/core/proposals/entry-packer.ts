@@ -8,6 +8,7 @@ import {
   RAISED_LIMITS_FORMAT,
   SHARED_LOCKS_FORMAT,
   STEP_FORMAT,
+  USUAL_FORMAT,
 } from '../../domain/kv/command.js';
 import { hasTouch, keysOf, type Txn } from '../../domain/kv/txn.js';
 import { NodeError } from '../../domain/node-error.js';
@@ -42,7 +43,6 @@ export type PendingWrites = Map<GroupId, Proposal[]>;
 /** The times and limits that apply to one batch. */
 export interface PackingContext {
   readonly monotonicMs: number;
-  readonly entryFormat: EntryFormat;
   /** The timestamp for the group's next entry. */
   entryTimeMs(group: GroupId): number;
   /** Bytes that the group may add after `packedBytes` of other groups. */
@@ -90,7 +90,7 @@ export class EntryPacker {
       for (const entryRequests of splitIntoEntries(dropLate(taken, context.monotonicMs))) {
         const start = writer.length;
         writer.varint(context.entryTimeMs(group));
-        encodeCommands(entryRequests, writer, formatOf(entryRequests, context.entryFormat));
+        encodeCommands(entryRequests, writer, formatOf(entryRequests));
         const loadedBytes = Math.ceil((Math.min(loaded, 2 * BATCH_BYTES_MAX) * entryRequests.length) / count);
         entries.push({ group, requests: entryRequests, start, end: writer.length, loadedBytes });
       }
@@ -174,8 +174,8 @@ const storedBytesMax = (txn: Txn): number =>
 
 const needsOwnFormat = ({ step, kind }: Proposal): boolean => step !== undefined || kind === 'raise-limits';
 
-const formatOf = (requests: readonly Proposal[], usual: EntryFormat): EntryFormat => {
-  if (!requests.some(needsOwnFormat)) return usual;
+const formatOf = (requests: readonly Proposal[]): EntryFormat => {
+  if (!requests.some(needsOwnFormat)) return USUAL_FORMAT;
   if (requests.some(({ kind }) => kind === 'raise-limits')) return RAISED_LIMITS_FORMAT;
   return requests.some(({ step }) => takesSharedLocks(step)) ? SHARED_LOCKS_FORMAT : STEP_FORMAT;
 };

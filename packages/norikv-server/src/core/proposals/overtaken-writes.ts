@@ -47,7 +47,7 @@ interface Refusal {
  *     still not applied, and that no later request has raised the floor past it.
  *  5. Every replica notes the outcome under the marker's identity, so no later leader reissues the write again.
  *
- * The table keeps refusing all other attempts. A replica that has missed the marker, or runs an older release, has no
+ * The table keeps refusing all other attempts. A replica that has missed the marker has no
  * proof that the write was not applied, and responds with `OUTCOME_UNKNOWN`.
  */
 export class OvertakenWrites {

@@ -1,5 +1,4 @@
 import type { GroupId } from '../../domain/cluster/groups.js';
-import { asNodeError } from '../../domain/node-error.js';
 import {
   decodeReadIndexes,
   encodeReadIndexRequest,
@@ -8,9 +7,6 @@ import {
 } from '../../domain/peer-calls/read-indexes.js';
 import { ReplicaCatchUp } from './replica-catch-up.js';
 import { BARRIER_MS_MAX, type CoordinatorContext } from './scan-part.js';
-
-/** How long a node of an older version is not asked again. */
-const UNSUPPORTED_MS = 5_000;
 
 /** Starts the round unless another scan has, and returns its result. */
 export type Round = () => Promise<readonly ReadIndex[]>;
@@ -49,8 +45,6 @@ export class FollowerReads {
     linearizable: { running: undefined, next: undefined, groups: [] },
   };
   readonly #catchUp: ReplicaCatchUp;
-  /** By node: until when it is taken to be of an older version. */
-  readonly #unsupportedUntilMs = new Map<string, number>();
   /** The nodes whose last call timed out. A round still asks them, but does not wait for them. */
   readonly #silent = new Set<string>();
 
@@ -93,7 +87,6 @@ export class FollowerReads {
     const indexes: ReadIndex[] = [];
     const ask = async (nodeId: string): Promise<void> => {
       const sentMs = clock.monotonic();
-      if (sentMs < (this.#unsupportedUntilMs.get(nodeId) ?? Number.NEGATIVE_INFINITY)) return;
       try {
         const response = await peers.readIndexes(nodeId, request, BARRIER_MS_MAX);
         this.#silent.delete(nodeId);
@@ -101,10 +94,8 @@ export class FollowerReads {
           leaders.note(each.group, nodeId);
           if (open.delete(each.group)) indexes.push(each);
         }
-      } catch (error) {
-        if (asNodeError(error).code === 'UNIMPLEMENTED') {
-          this.#unsupportedUntilMs.set(nodeId, clock.monotonic() + UNSUPPORTED_MS);
-        } else if (clock.monotonic() - sentMs > BARRIER_MS_MAX / 2) this.#silent.add(nodeId);
+      } catch {
+        if (clock.monotonic() - sentMs > BARRIER_MS_MAX / 2) this.#silent.add(nodeId);
       }
     };
     return new Promise((resolve) => {

@@ -1,5 +1,4 @@
 import type { GroupId } from '../../domain/cluster/groups.js';
-import { expiryUnsupported, haveExpiry } from '../../domain/kv/read.js';
 import { asNodeError, NodeError } from '../../domain/node-error.js';
 import type { ReadIndex } from '../../domain/peer-calls/read-indexes.js';
 import {
@@ -19,10 +18,7 @@ import { readPart } from './scan-part.js';
 
 /** Long enough for two elections. After that the caller is better off trying another node. */
 const GATHER_TIMEOUT_MS = LEADER_WAIT_MS;
-/**
- * How long a node may take for its part. It doubles after a slow failure: older versions cannot end a part among
- * deleted or expired keys, and need the time to pass all of them.
- */
+/** How long a node may take for its part. It doubles after a slow failure, so that a slow node still completes. */
 const PART_TIMEOUT_MS = 1_000;
 /** A member that has not responded for so long may be frozen, and its groups may have a new leader. */
 const OVERDUE_MS = 250;
@@ -61,8 +57,6 @@ export class ScanGathering {
   /** The nodes that have responded with `CORRUPTION`. One that does so again was the only choice for its group. */
   readonly #corruptNodes = new Set<string>();
   #corruption: NodeError | undefined;
-  /** A node whose accepted part lacks the requested expiry. */
-  #olderNodeId: string | undefined;
   /** Whether some groups have been requested only from a worker of this node so far. */
   #hasDelegated = false;
   #round = 0;
@@ -193,7 +187,6 @@ export class ScanGathering {
       } else isWhole = false;
     }
     if (count === 0) return;
-    if (this.#template.withExpiry && !haveExpiry(entries)) this.#olderNodeId = nodeId;
     const { router } = this.#context;
     // If two nodes have read a group, only the first counts. Two states of one group must not be mixed.
     const accepted = isWhole ? entries : entries.filter(({ key }) => taken.has(router.groupOf(key)));
@@ -218,7 +211,7 @@ export class ScanGathering {
 
   /**
    * Resolves with the remote parts once every group is covered.
-   * @throws NodeError `UNAVAILABLE`, `DEADLINE_EXCEEDED`, `CANCELLED`, `UNIMPLEMENTED`, `CORRUPTION`
+   * @throws NodeError `UNAVAILABLE`, `DEADLINE_EXCEEDED`, `CANCELLED`, `CORRUPTION`
    */
   async finish(): Promise<Part> {
     const { leaders } = this.#context;
@@ -238,7 +231,6 @@ export class ScanGathering {
       this.#readLocally();
       waitMs = hasNewLeader ? ROUND_MIN_MS : Math.min(2 * waitMs, ROUND_MAX_MS);
     }
-    if (this.#olderNodeId !== undefined) throw expiryUnsupported(`Node ${this.#olderNodeId}`);
     return joinParts(this.#parts, this.#template.reverse);
   }
 

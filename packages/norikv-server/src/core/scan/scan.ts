@@ -114,8 +114,7 @@ const LEADERS_ONLY: Replicas = { indexes: [], delegations: new Map() };
  *  - A page may end before its limit. It ends where a remote part does, because continuing would read that part's
  *    groups twice. It also ends, possibly empty, when it has spent its time on deleted and expired keys.
  * @throws NodeError `INVALID_ARGUMENT`, `UNAVAILABLE`, `RESOURCE_EXHAUSTED`, `DEADLINE_EXCEEDED`, `CANCELLED`;
- * `NOT_LEADER` if the keys are in one shard whose group another node leads; `UNIMPLEMENTED` if it needs the expiry of
- * keys that an older node has read; `CORRUPTION` if it needs data that no replica can read
+ * `NOT_LEADER` if the keys are in one shard whose group another node leads; `CORRUPTION` if it needs data that no replica can read
  */
 export const scanPage = async (query: ScanQuery, context: ScanContext): Promise<ScanPage> => {
   const problem = freshnessProblem(query.consistency, query.maxStalenessMs);

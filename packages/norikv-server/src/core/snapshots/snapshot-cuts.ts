@@ -3,16 +3,9 @@ import { mustAscend, mustHold } from 'nori-observe/invariants';
 import { type GroupId, groupIdAt, groupIndexOf } from '../../domain/cluster/groups.js';
 import { asNodeError, NodeError } from '../../domain/node-error.js';
 import type { GroupPeers } from '../../ports/group-peers.js';
-import type {
-  Claim,
-  Handle,
-  ReleaseReport,
-  SnapshotMember,
-  SnapshotMembers,
-  SnapshotView,
-} from '../../ports/snapshot-calls.js';
+import type { Claim, Handle, SnapshotMember, SnapshotMembers, SnapshotView } from '../../ports/snapshot-calls.js';
 import type { CutCoordinator } from '../cut/cut-coordinator.js';
-import { type CutParticipant, PAUSE_MS_MAX } from '../cut/cut-participant.js';
+import type { CutParticipant } from '../cut/cut-participant.js';
 import { CutReports } from '../cut/cut-reports.js';
 import type { LeaderLocator } from '../leaders/leader-locator.js';
 import type { Store } from '../store/store.js';
@@ -22,8 +15,6 @@ import type { HeldCuts } from './held-cuts.js';
 
 /** Its leader takes the cuts of all snapshots. */
 export const COORDINATING_GROUP: GroupId = groupIdAt(0);
-/** A member of an older release reports no cooldown. It needs this multiple of its freeze, even if nothing waited. */
-const OLDER_COOLDOWN_FACTOR = 9;
 /**
  * While there are writes, each caller of a cut delays the next cut by this much. Short reads of snapshots all go to the
  * leaders, so callers that open snapshots in a loop would otherwise take the leaders' time from the writes.
@@ -196,7 +187,6 @@ export class SnapshotCuts {
   async #take(cut: string, handles: readonly Handle[]): Promise<Pinners> {
     const { clock } = this.#deps;
     const plan = await this.#plan();
-    const startMs = clock.monotonic();
     try {
       if (this.#preparesFirst) await this.#round(plan, (member) => member.prepare({ cut }));
       const pinners = await this.#freeze(cut, plan, handles);
@@ -205,12 +195,11 @@ export class SnapshotCuts {
     } catch (error) {
       this.#hasFailed = true;
       this.#preparesFirst = true;
-      const frozenMs = clock.monotonic() - startMs;
       // A release without positions aborts the attempt.
       for (const id of plan.keys()) {
         this.#member(id)
           .release({ cut, positions: [], committed: [], handles: [] })
-          .then((report) => this.#coolDownUntil(this.#cooldownEndOf(report, clock.monotonic(), frozenMs)))
+          .then((report) => this.#coolDownUntil(clock.monotonic() + (report.restMs ?? 0)))
           .catch(() => {});
       }
       throw error;
@@ -223,16 +212,9 @@ export class SnapshotCuts {
     return Promise.all(Array.from(plan, ([id, groups]) => leaders.unlessReplaced(groups, id, step(this.#member(id)))));
   }
 
-  /** When the member will allow its next freeze. If it refused one, the other leaders would have frozen in vain. */
-  #cooldownEndOf({ restMs }: ReleaseReport, sinceMs: number, frozenMs: number): number {
-    if (restMs !== undefined) return sinceMs + restMs;
-    return this.#deps.clock.monotonic() + OLDER_COOLDOWN_FACTOR * Math.min(PAUSE_MS_MAX, frozenMs);
-  }
-
   async #freeze(cut: string, plan: Plan, handles: readonly Handle[]): Promise<Pinners> {
     const { coordinator, freezes, leaders, peers, groupCount, clock } = this.#deps;
     const members = [...plan.keys()];
-    const startMs = clock.monotonic();
     const reports = await Promise.race([
       this.#round(plan, (member) => member.freeze({ cut })),
       new Promise<never>((_, reject) => members.length > 1 && freezes.onExpired(cut, reject)),
@@ -256,7 +238,8 @@ export class SnapshotCuts {
       const committed = reportOf(id).prepared.filter((name) => recorded.has(name));
       const release = this.#member(id).release({ cut, positions, committed, handles });
       const report = await leaders.unlessReplaced(plan.get(id)!, id, release);
-      cooldownEndMs = Math.max(cooldownEndMs, this.#cooldownEndOf(report, releaseMs, clock.monotonic() - startMs));
+      // If the member refused the next freeze, the other leaders would have frozen in vain.
+      cooldownEndMs = Math.max(cooldownEndMs, releaseMs + (report.restMs ?? 0));
       return positions.filter(({ group }) => !report.unconfirmed.includes(group));
     });
     this.#coolDownUntil(cooldownEndMs);

@@ -133,7 +133,7 @@ export class SnapshotService implements SnapshotViews {
       scan: (request) => this.#scans.servePart(request, request.part, request.countOnly),
       describe: async (claim) => {
         const { positions, overlay, lockedSinceMs, prefix } = held.stateOf(claim);
-        // A member of an older release would build a mirror that serves keys outside the prefix.
+        // A mirror would serve keys outside the prefix.
         if (prefix !== undefined) throw new NodeError('INVALID_ARGUMENT', 'The snapshot of a hash tag has no mirrors.');
         const lockedKeys = [...overlay.map(({ key }) => key), ...Array.from(lockedSinceMs.keys(), keyBytes)];
         return { positions: [...positions.values()], lockedKeys };
@@ -163,7 +163,7 @@ export class SnapshotService implements SnapshotViews {
   async open(user: string, deadlineMs: number, { implicit = false, prefix }: SnapshotOptions): Promise<Uint8Array> {
     const { clock, codec, participant, leaders, router, newId } = this.#deps;
     // The group of the prefix's hash tag. Undefined: the snapshot needs a cut of all groups.
-    let onlyGroup = prefix && router.groupOfPrefix(prefix);
+    const onlyGroup = prefix && router.groupOfPrefix(prefix);
     const untilMs = clock.monotonic() + Math.min(OPEN_MS_MAX, DEADLINE_SHARE * (deadlineMs - clock.monotonic()));
     let cause = new NodeError('UNAVAILABLE', 'The leaders of the Raft groups did not respond in time. Retry.');
     let handle = { id: newId(), user, implicit };
@@ -182,11 +182,6 @@ export class SnapshotService implements SnapshotViews {
         cause = asNodeError(error);
         // A short delay means that an abandoned scan's snapshot is about to make room.
         if (cause.code === 'RESOURCE_EXHAUSTED' && !(cause.retryAfterMs! <= FIRST_PAGE_GRACE_MS)) throw cause;
-        // A leader of an older release takes part only in the cuts of all groups.
-        if (cause.code === 'UNIMPLEMENTED' && onlyGroup !== undefined) {
-          onlyGroup = undefined;
-          continue;
-        }
       }
       const pauseMs = Math.min(RETRY_MS_MIN * 2 ** round, RETRY_MS_MAX, untilMs - clock.monotonic());
       await leaders.awaitChange(onlyGroup ?? this.#allGroups, revision, Math.max(1, pauseMs));

@@ -1,9 +1,8 @@
 import type { Clock } from 'nori-io';
 import { manyGroupsFor } from '../../domain/cluster/default-groups.js';
-import { SPLIT_LEVEL } from '../../domain/cluster/features.js';
 import { countGroups, META_GROUP } from '../../domain/cluster/groups.js';
 import { canHold, distinctHosts, type MemberId } from '../../domain/cluster/hosts.js';
-import { levelRefusal, type NodeVersion } from '../../domain/cluster/level-gate.js';
+import type { NodeVersion } from '../../domain/cluster/meta-command.js';
 import type { MetaState } from '../../domain/cluster/meta-state.js';
 import { ONLY_GROUP, SPLIT_GROUPS_MAX, type SplitCommand, type SplitState } from '../../domain/cluster/split-state.js';
 import { NodeError } from '../../domain/node-error.js';
@@ -91,13 +90,12 @@ export class SplitControl {
 
   /**
    * With 0 `groups`, the number follows from that of the members.
-   * @throws NodeError `INVALID_ARGUMENT`, `UNAVAILABLE`, or `UNIMPLEMENTED` for an old member or a held feature level
+   * @throws NodeError `INVALID_ARGUMENT`, `UNAVAILABLE`
    */
   async request({ groups, force, cancel }: SplitRequest): Promise<SplitStatus> {
     const { clock, log, state } = this.#deps;
     if (groups === 1 || groups > SPLIT_GROUPS_MAX) throw invalid(`A split makes 2 to ${SPLIT_GROUPS_MAX} Raft groups.`);
-    const barrier = log.readBarrier(META_GROUP).then(() => true);
-    const isCurrent = (await within(clock, ELECTION_MS, barrier).catch(() => false)) === true;
+    await within(clock, ELECTION_MS, log.readBarrier(META_GROUP)).catch(() => {});
     const { split, groups: descriptors } = state();
     const isSameCount = groups === 0 || groups === split.groupCount;
     if (split.phase === 'done' && isSameCount && !cancel) return this.#statusOf(split);
@@ -107,7 +105,7 @@ export class SplitControl {
           'only a single group can be split. For another number, restore a backup with --replication-groups.',
       );
     }
-    if (cancel) return this.#cancel(isCurrent);
+    if (cancel) return this.propose({ type: 'cancel-split' });
     if (split.phase === 'copying') {
       if (isSameCount) return this.#statusOf(split);
       throw invalid(`A split into ${countGroups(split.groupCount)} is in progress. Cancel it first, or omit --groups.`);
@@ -116,9 +114,7 @@ export class SplitControl {
   }
 
   async #begin(attempt: number, groupCount: number, isForced: boolean): Promise<SplitStatus> {
-    const { state, self } = this.#deps;
-    const tooOld = levelRefusal(SPLIT_LEVEL, state(), self());
-    if (tooOld?.code === 'UNIMPLEMENTED') throw tooOld;
+    const { state } = this.#deps;
     const { obstacle, reports, surveys } = await this.inspect();
     if (!isForced && !state().hasDefaultGroup && ![...reports.values()].some((report) => report?.split?.automatic)) {
       throw invalid(
@@ -131,26 +127,10 @@ export class SplitControl {
     return { ...(await this.propose({ type: 'begin-split', attempt, groupCount })), totalBytes };
   }
 
-  /**
-   * A cancel raises the feature level (domain/cluster/features.ts) like any command about a split, after which the
-   * nodes cannot be rolled back to an older release. So it is not proposed if it is known to change nothing.
-   * @param isCurrent whether a read barrier has confirmed this node's meta state
-   */
-  async #cancel(isCurrent: boolean): Promise<SplitStatus> {
-    const status = this.recorded!;
-    if (isCurrent && status.phase === 'none' && !status.automatic) {
-      // A node that has run release 0.4.0 may have lost the flag that the cluster took the default, so all members are
-      // asked.
-      const reports = [...(await this.#reports()).values()];
-      if (reports.every((report) => report !== undefined && !report.split?.automatic)) return status;
-    }
-    return this.propose({ type: 'cancel-split' });
-  }
-
   /** @throws NodeError */
   async propose(command: SplitCommand): Promise<SplitStatus> {
     const { result, state } = await this.#deps.client.propose(command, SLOW_FAILOVER_MS);
-    if (!result.ok) throw new NodeError(result.code === 'TOO_OLD' ? 'UNIMPLEMENTED' : 'INVALID_ARGUMENT', result.why);
+    if (!result.ok) throw invalid(result.why);
     return this.#statusOf(state.split);
   }
 

@@ -1,7 +1,6 @@
 import { automaticSplitMembers, manyGroupsFor } from '../../domain/cluster/default-groups.js';
-import { SPLIT_LEVEL } from '../../domain/cluster/features.js';
 import { distinctHosts, type MemberId } from '../../domain/cluster/hosts.js';
-import { levelRefusal, membersWith, type NodeVersion } from '../../domain/cluster/level-gate.js';
+import type { NodeVersion } from '../../domain/cluster/meta-command.js';
 import type { MetaState } from '../../domain/cluster/meta-state.js';
 import type { SplitStatus } from '../../ports/monitoring.js';
 import { PeriodicTask, type PeriodicTaskDependencies } from '../cluster/periodic-task.js';
@@ -85,12 +84,12 @@ export class SplitScheduler extends PeriodicTask {
   /** Why the countdown is suspended. Empty if it runs. */
   #blocked(): string {
     const { state, self } = this.#deps;
-    const members = membersWith(state(), self());
+    const members = state().membersWith(self());
     const holders = distinctHosts(members.flatMap(({ id, capabilities }) => (capabilities.isHeld ? id : [])));
     if (holders.length > 0) return `The feature level is held by ${holders.sort().join(', ')}.`;
     const builds = new Set(members.map(({ capabilities }) => `${capabilities.version} ${capabilities.buildLevel}`));
     if (builds.size > 1) return 'The nodes run different versions.';
-    return levelRefusal(SPLIT_LEVEL, state(), self())?.message ?? describeDecommission(state());
+    return describeDecommission(state());
   }
 
   /** Names the members that have only just gone down. Empty if there are none. */

@@ -32,7 +32,6 @@ export interface ContentionControlDependencies {
   readonly router: Pick<Router, 'groupOf'>;
   readonly leaders: Pick<LeaderLocator, 'leaderOf' | 'unlessReplaced'>;
   readonly peers: Pick<GroupPeers, 'nodeId' | 'reachable'>;
-  readonly allowsLeaderQueues: () => boolean;
   readonly remote: (member: MemberId) => QueueCalls;
   readonly sampler?: Pick<ActivitySampler, 'running'>;
 }
@@ -78,9 +77,6 @@ const writesQueueKey = (txn: Txn, { queue }: QueuePlace): boolean =>
  *
  * A transaction whose keys have no queue causes no RPC. Safety depends on none of this: if an RPC fails, the
  * transaction proceeds, and a permit that is not returned expires.
- *
- * Release 0.4.0 serves no queues to its peers. While any node is on that release, the member that opens a view is the
- * owner.
  */
 export class ContentionControl {
   /** What this member serves to its peers. */
@@ -118,7 +114,7 @@ export class ContentionControl {
    *  - A rerun joins the queue of the key that its client names as the conflict.
    *  - A first run joins a queue only if its client has just had a conflict, and it begins by reading a key whose queue
    *    is limiting. Each call on a busy key would otherwise waste a run.
-   *  - Older SDKs and REST clients neither count their runs nor name conflicts, so `run` is 0. Such a run joins the
+   *  - REST clients neither count their runs nor name conflicts, so `run` is 0. Such a run joins the
    *    queue of its first read, if that is limiting or is on this member. A view that is opened with neither a key nor
    *    a prefix uses this member's queue for the empty key, so that unrelated clients elsewhere cause no RPCs.
    */
@@ -133,18 +129,15 @@ export class ContentionControl {
     const key = contendedKey ?? firstKeys[0]!;
     const queue = hashOf(key);
     const joins = contendedKey !== undefined || (run === 0 && this.#queues.has(queue));
-    // The run of an older SDK reports its end to this queue even without a permit, so it always needs the owner.
+    // The run of a REST client reports its end to this queue even without a permit, so it always needs the owner.
     const needsOwner = run === 0 ? key.length > 0 : joins;
     const owner = needsOwner ? this.#ownerOf(key, peers.nodeId) : peers.nodeId;
     const admitted = (permit: number): QueuePlace => ({
       queue,
-      prefixBytes: reads.length === 0 && queue === hashOf(scanPrefix) ? scanPrefix.length : 0,
       owner,
       permit,
       openedMs: clock.now(),
       namesConflicts: run > 0,
-      // Release 0.4.0 announces no queues, so the view itself tells the committing member to give way.
-      givesWay: this.#queues.hasWaiters && !this.#deps.allowsLeaderQueues(),
     });
     if (!joins) return admitted(0);
     const timeoutMs = Math.max(1, Math.ceil(Math.min(TIMEOUT_MS_MAX, deadlineMs - clock.monotonic())));
@@ -164,7 +157,7 @@ export class ContentionControl {
   giveWay(view: TxnView, txn: Txn): Promise<unknown> | undefined {
     const { place } = view;
     if (place.permit > 0) return undefined;
-    const keys = writtenKeysOf(txn).filter((key) => place.givesWay || this.#isLimiting(hashOf(key)));
+    const keys = writtenKeysOf(txn).filter((key) => this.#isLimiting(hashOf(key)));
     if (keys.length === 0) return undefined;
     const owners = keys.map((key) => this.#ownerOf(key, openingMemberOf(view)));
     const waits = [...new Set(owners)].flatMap((owner) => {
@@ -216,8 +209,6 @@ export class ContentionControl {
     const running = this.#deps.sampler?.running;
     if (running !== undefined) for (const sample of running) sample.addConflict(key);
     const name = hashOf(key);
-    // The owner may run release 0.4.0, which would not announce the queue.
-    if (!this.#deps.allowsLeaderQueues()) this.#announcements.receive([{ name, isLimiting: true }]);
     if (isInQueue && name === place.queue) return;
     this.#report(this.#ownerOf(key, openingMemberOf(view)), { queue: name, permit: 0, openedMs }, endFor(name));
   }
@@ -239,8 +230,7 @@ export class ContentionControl {
    * @param fallback the member that has opened the view
    */
   #ownerOf(key: Uint8Array, fallback: MemberId): MemberId {
-    const { leaders, router, allowsLeaderQueues } = this.#deps;
-    if (!allowsLeaderQueues()) return fallback;
+    const { leaders, router } = this.#deps;
     return leaders.leaderOf(router.groupOf(key))?.nodeId ?? fallback;
   }
 

@@ -58,10 +58,6 @@ export interface TxnViewsDependencies extends MemoryLimited, Omit<ViewLeadersDep
   readonly meter: Meter;
   readonly randomBytes: (length: number) => Uint8Array;
   readonly codec: TxnViewCodec;
-  /** False while a member may be too old for partial views. Such a member would report a conflict for each read. */
-  readonly allowsPartialViews: () => boolean;
-  /** False while a member may be too old for contention queues on the keys' leaders. */
-  readonly allowsLeaderQueues: () => boolean;
   /** Executes requests on this member. */
   readonly node: KvOperations;
   /** Forwards requests to their leaders. */
@@ -254,8 +250,7 @@ export class TxnViews implements TransactionViews {
 
   /** The groups of a view's first read. Undefined: it may need any, so the view gets the baselines of all leaders. */
   #firstGroupsOf({ reads, scanPrefix }: OpenTransactionView): readonly GroupId[] | undefined {
-    const { router, allowsPartialViews } = this.#deps;
-    if (!allowsPartialViews()) return undefined;
+    const { router } = this.#deps;
     if (reads.length > 0) return reads.map((key) => router.groupOf(key));
     const group = scanPrefix && router.groupOfPrefix(scanPrefix);
     return group === undefined ? undefined : [group];

@@ -65,7 +65,7 @@ export class CrossGroupTxns {
     const members = new Map<string, TxnCalls>();
     const callsOf = (nodeId: string): TxnCalls => {
       if (nodeId === peers.nodeId) return this.calls;
-      if (!members.has(nodeId)) members.set(nodeId, new SharedResolveCalls(remote(nodeId), clock));
+      if (!members.has(nodeId)) members.set(nodeId, new SharedResolveCalls(remote(nodeId)));
       return members.get(nodeId)!;
     };
     const calls = new LeaderCalls(leaders, callsOf);

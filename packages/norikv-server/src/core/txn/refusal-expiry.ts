@@ -50,7 +50,7 @@ const readExpiry = async (key: Uint8Array, untilMs: number, { clock, forwardTxn 
   return expiresAtMs;
 };
 
-/** The result for the caller. Reads the key if the expiry is unknown: for a retry, or after an older node's vote. */
+/** The result for the caller. Reads the key if the expiry is unknown: for a retry. */
 export const withRefusalExpiry = (
   result: TxnResult,
   { txn, deadlineMs }: TxnRequest,

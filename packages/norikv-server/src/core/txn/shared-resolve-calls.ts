@@ -1,13 +1,10 @@
 import type { Clock } from 'nori-io';
 import type { GroupId } from '../../domain/cluster/groups.js';
-import { asNodeError } from '../../domain/node-error.js';
 import type { GroupResolutions, MemberTxnCalls, Resolution, TxnCalls } from '../../ports/txn-calls.js';
 import { within } from '../time/waiting.js';
 
 /** How long a group without a quorum can delay the confirmations of the others. Their keys do not wait for it. */
 const CONFIRM_MS_MAX = 500;
-/** After this long, an older member may have been upgraded. */
-const OLDER_MS = 60_000;
 
 interface Pending extends GroupResolutions {
   readonly resolve: () => void;
@@ -42,13 +39,10 @@ export class SharedResolveCalls implements TxnCalls {
   readonly prepare: TxnCalls['prepare'];
   readonly inquire: TxnCalls['inquire'];
   readonly #member: MemberTxnCalls;
-  readonly #clock: Clock;
   readonly #pending: Pending[] = [];
-  #olderUntilMs = Number.NEGATIVE_INFINITY;
 
-  constructor(member: MemberTxnCalls, clock: Clock) {
+  constructor(member: MemberTxnCalls) {
     this.#member = member;
-    this.#clock = clock;
     this.prepare = (request) => member.prepare(request);
     this.inquire = (home, inquiries) => member.inquire(home, inquiries);
   }
@@ -63,14 +57,10 @@ export class SharedResolveCalls implements TxnCalls {
   async #send(all: readonly Pending[]): Promise<void> {
     let applied: readonly boolean[] = [];
     try {
-      const isShared = all.length > 1 && this.#clock.monotonic() >= this.#olderUntilMs;
-      if (isShared) applied = await this.#member.resolveGroups(all);
+      if (all.length > 1) applied = await this.#member.resolveGroups(all);
     } catch (error) {
-      if (asNodeError(error).code !== 'UNIMPLEMENTED') {
-        for (const { reject } of all) reject(error);
-        return;
-      }
-      this.#olderUntilMs = this.#clock.monotonic() + OLDER_MS;
+      for (const { reject } of all) reject(error);
+      return;
     }
     for (const [at, { group, resolutions, resolve, reject }] of all.entries()) {
       if (applied[at]) resolve();

@@ -7,8 +7,6 @@ import { type LinkMonitor, SLOW_CALL_MS } from '../cluster/link-monitor.js';
 /**
  * Calls each peer directly, or through the relay that {@link LinkMonitor} has found. A call that is slow or fails has
  * its route checked. When a route is given up, its calls in flight fail, so that their callers retry at once.
- *
- * A relay only copies bytes, so the target may run an older release.
  */
 export class PeerRoutes implements PeerCalls {
   readonly #calls: PeerCalls;
@@ -42,7 +40,7 @@ export class PeerRoutes implements PeerCalls {
     try {
       return await this.poll(target, method, body, timeoutMs);
     } catch (error) {
-      // A relay that has been rolled back to an older release refuses with another code.
+      // A relay can fail with any code.
       if (via !== undefined || asNodeError(error).code === 'UNAVAILABLE') void this.#links.check(target);
       throw error;
     } finally {

@@ -18,7 +18,7 @@ import { AUTOMATIC_LEVEL_MAX, FEATURE_LEVEL } from './features.js';
 export type KeyUse = 'encrypted' | 'plaintext';
 
 export interface NodeCapabilities {
-  /** False for an initial member that has not registered yet. It counts as a node of level 1. */
+  /** False for an initial member that has not registered yet. It has level 1, unless others register it. */
   readonly isKnown: boolean;
   /** The software version, such as `0.4.0`. */
   readonly version: string;
@@ -49,10 +49,11 @@ const SUFFIX =
 export const decodeCapabilities = (encoded: string): NodeCapabilities => {
   const suffix = SUFFIX.exec(encoded);
   const { keyUse, heldFrom, supported, automatic } = suffix?.groups ?? {};
+  const version = encoded.slice(0, suffix?.index);
   const level = Number(supported ?? automatic ?? 1);
   return {
-    isKnown: encoded !== '',
-    version: encoded.slice(0, suffix?.index),
+    isKnown: version !== '',
+    version,
     level,
     isHeld: heldFrom !== undefined,
     buildLevel: Number(heldFrom ?? level),

@@ -1,13 +1,9 @@
 // How many Raft groups a cluster gets unless its operator chooses.
-import { SPLIT_LEVEL } from './features.js';
 import { REPLICATION_FACTOR } from './groups.js';
 import { MEMBERS_MAX } from './hosts.js';
 
 /** A new cluster with up to this many members, counting workers, has one Raft group. */
 export const ONE_GROUP_MEMBERS_MAX = 3;
-
-/** One group is the default only where it can be split. @param level of a build or a hold; 0 limits nothing */
-export const allowsSplit = (level = 0): boolean => level === 0 || level >= SPLIT_LEVEL;
 
 const GROUPS_MIN = 24;
 const GROUPS_PER_MEMBER = 3;

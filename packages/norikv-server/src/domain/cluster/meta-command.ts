@@ -27,6 +27,9 @@ export interface NodeDescription {
   readonly stores: readonly StoreAddresses[];
 }
 
+/** A member, as far as its build and settings concern the cluster. */
+export type NodeVersion = Pick<NodeDescription, 'id' | 'capabilities'>;
+
 /** Compares everything except the ids. */
 export const isSameNode = (a: NodeDescription, b: NodeDescription): boolean =>
   a.incarnation === b.incarnation &&
@@ -60,7 +63,6 @@ export type MetaCommand =
       readonly type: 'form';
       readonly settings: ClusterSettings;
       readonly members: readonly MemberId[];
-      /** Needs feature level 5 on all members, which the proposer must check: none has registered its level yet. */
       readonly zoned?: ZonedBootstrap;
       /** See `MetaState.hasDefaultGroup`. */
       readonly hasDefaultGroup?: boolean;
@@ -94,7 +96,7 @@ export type MetaCommand =
    * that of an applicant, and the node registers its log with `join`.
    */
   | { readonly type: 'replace-node'; readonly node: NodeDescription; readonly formerNumber: number }
-  /** Raises the feature level for a feature that has no meta state of its own. */
+  /** Raises the feature level, if all members support the new one. */
   | { readonly type: 'raise-level'; readonly level: number }
   | SplitCommand
   | TopologyCommand;

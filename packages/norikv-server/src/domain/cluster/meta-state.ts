@@ -29,6 +29,7 @@ import {
   isSameNode,
   type MetaCommand,
   type NodeDescription,
+  type NodeVersion,
   type ZonedBootstrap,
 } from './meta-command.js';
 import type { GroupDescriptor, MetaNode } from './meta-records.js';
@@ -143,6 +144,12 @@ export class MetaState {
   /** Whether a restore wrote this state, and no member has registered since. Registering needs a quorum. */
   get awaitsQuorum(): boolean {
     return this.#nodes.size > 0 && [...this.#nodes.keys()].every((nodeId) => this.awaitsFirstStart(nodeId));
+  }
+
+  /** The members, with `self` as it runs now. Its settings apply before the meta group has registered them. */
+  membersWith(self: NodeVersion | undefined): NodeVersion[] {
+    const others = [...this.#nodes.values()].filter(({ id }) => id !== self?.id);
+    return self === undefined ? others : [...others, self];
   }
 
   /** A member's zone. Empty if it has none. */
@@ -596,7 +603,7 @@ export class MetaState {
     return encodeMetaState(this.#stored);
   }
 
-  /** For peer calls, whose callers need no users. An older node can read it, and so learns why it is refused. */
+  /** For peer calls, whose callers need no users. */
   encodeWithoutUsers(): Uint8Array {
     return encodeWithoutUsers(this.#stored);
   }

@@ -37,6 +37,8 @@ export interface Command {
  */
 export type EntryFormat = 1 | 2 | 3 | 4 | 5 | 6 | 7;
 
+/** The format of every new entry that needs no higher one. */
+export const USUAL_FORMAT = 4;
 /** The lowest format of the entries that hold a step. No other entry has this format. */
 export const STEP_FORMAT = 5;
 /** The lowest format of the entries that take a shared lock. No other entry has this format. */

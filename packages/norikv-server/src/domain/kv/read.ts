@@ -1,5 +1,3 @@
-// The types of gets and scans that the ports and the peer call encodings share.
-import { NodeError } from '../node-error.js';
 import type { KeyRange } from './scan-range.js';
 import type { Version } from './version.js';
 
@@ -45,14 +43,6 @@ export interface ScanEntry {
   readonly expiresAtMs?: number;
 }
 
-/** False for entries that were not requested `withExpiry`, or that an older node has read. True for no entries. */
-export const haveExpiry = (entries: readonly ScanEntry[]): boolean =>
-  entries.length === 0 || entries[0]!.expiresAtMs !== undefined;
-
-/** The error of a scan `withExpiry` that needs entries from an older node. */
-export const expiryUnsupported = (node: string): NodeError =>
-  new NodeError('UNIMPLEMENTED', `${node} is too old to report when keys expire. Upgrade all nodes.`);
-
 export interface ScanPage {
   readonly entries: readonly ScanEntry[];
   /** Empty when the range is exhausted. */
@@ -69,6 +59,5 @@ export interface ScanPage {
 export const NO_VALUE: Uint8Array = new Uint8Array(0);
 export const NO_VERSION: Version = { term: 0, index: 0 };
 
-/** An older node sends whole entries even if only keys were requested. */
 export const withoutValue = (entry: ScanEntry): ScanEntry =>
   entry.version.index === 0 ? entry : { ...entry, value: NO_VALUE, version: NO_VERSION };

@@ -60,7 +60,6 @@ export interface ForwardedOperation {
   readonly timeoutMs: number;
   /** The trace context. Empty or absent if the request is not traced. */
   readonly traceparent?: string;
-  /** Older nodes neither send nor read it. */
   readonly holder?: Holder;
   readonly operation: ForwardedGet | ForwardedWrite | ForwardedScan | ForwardedTransaction;
 }
@@ -200,7 +199,6 @@ export const encodeForwarded = ({
     to.u8(hasWrites ? KIND.txn : KIND.readOnlyTxn);
     if (hasWrites) writeIdentity(operation.identity, to);
     encodeTxn(operation.txn, to);
-    // Older nodes ignore the bytes after the transaction.
     if (operation.txn.lock !== undefined) writeLock(operation.txn.lock, to);
     return to.view();
   }
@@ -333,7 +331,6 @@ export const encodeResults = (results: readonly ForwardedResult[]): Uint8Array =
       else to.u8(result.existed ? 1 : 0);
     }
   }
-  // Older nodes ignore the bytes after the last result.
   const last = results.at(-1);
   if (last?.kind === 'value' && last.expiresAtMs !== 0) to.varint(last.expiresAtMs);
   if (last?.kind === 'txn' && !last.result.ok) {

@@ -76,7 +76,7 @@ export interface GroupChanges {
   readonly position: TimedPosition;
   readonly appliedIndex: number;
   readonly entries: readonly ChangedEntry[];
-  /** `appliedIndex` covers every write that was acknowledged before the request. Older nodes never set it. */
+  /** `appliedIndex` covers every write that was acknowledged before the request. */
   readonly isCurrent?: boolean;
   /** The callee leads the group, and its expiry sweeps are late. */
   readonly areExpiriesLate?: boolean;

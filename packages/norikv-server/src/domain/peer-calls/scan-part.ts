@@ -55,13 +55,11 @@ export interface PartRequest extends ReadFreshness, ScanRange {
   /** Counts keys and values. */
   readonly bytesMax: number;
   readonly timeoutMs: number;
-  /** Older nodes ignore it. */
   readonly withExpiry: boolean;
-  /** Older nodes ignore it. */
   readonly keysOnly?: boolean;
-  /** Whether the callee may stop at the share of `limit` that its groups are likely to hold. Older nodes ignore it. */
+  /** Whether the callee may stop at the share of `limit` that its groups are likely to hold. */
   readonly isShare?: boolean;
-  /** Reported after the scan began. The callee may read these groups as a follower. Older nodes ignore them. */
+  /** Reported after the scan began. The callee may read these groups as a follower. */
   readonly indexes?: readonly ReadIndex[];
 }
 

@@ -72,7 +72,6 @@ test.each([256, 6 * MIB])('a full read of entries of %i bytes fits a peer frame 
 });
 
 test.each([
-  ['UNIMPLEMENTED', 'Unknown peer call method 10.', 'UNAVAILABLE', /^Node n2 runs an older release/],
   ['UNAVAILABLE', 'The node is starting.', 'UNAVAILABLE', /^Node n2: The node is starting/],
   ['UNAVAILABLE', 'Node n2 cannot be reached.', 'UNAVAILABLE', /^Node n2 cannot be reached/],
   ['RESOURCE_EXHAUSTED', 'The disk is full.', 'RESOURCE_EXHAUSTED', /^Node n2: The disk is full/],

@@ -69,45 +69,43 @@ const tablesIn = async (fs: MemoryFileSystem, dir: string): Promise<number> => {
 /** Directories are emptied in the background. */
 const settled = () => new Promise((resolve) => setTimeout(resolve, 20));
 
-for (const inParts of [true, false]) {
-  test(`a snapshot sent ${inParts ? 'in parts' : 'at once'} arrives complete, from any resume offset`, async () => {
-    const from = await filled();
-    const group = {
-      lsm: from.lsm,
-      fs: from.fs,
-      dirs: from.copies,
-      prefix: PREFIX,
-      partBytes: 50_000,
-      approximateBytes: 0,
-    };
-    const copy = new SnapshotExport(group, inParts);
-    // Not part of the snapshot.
-    await from.lsm.put(keyOf(5), 'later');
-    const bytes = await read(copy.read(0));
-    expect(bytes.length).toBeGreaterThan(300_000);
-    for (const offset of [1, 4, 13, 100_000, bytes.length - 3]) {
-      expect((await read(copy.read(offset))).equals(bytes.subarray(offset))).toBe(true);
-    }
-    copy.release();
-    await settled();
-    expect(await tablesIn(from.fs, '/a/copies')).toBe(0);
+test('a snapshot arrives complete, from any resume offset', async () => {
+  const from = await filled();
+  const group = {
+    lsm: from.lsm,
+    fs: from.fs,
+    dirs: from.copies,
+    prefix: PREFIX,
+    partBytes: 50_000,
+    approximateBytes: 0,
+  };
+  const copy = new SnapshotExport(group);
+  // Not part of the snapshot.
+  await from.lsm.put(keyOf(5), 'later');
+  const bytes = await read(copy.read(0));
+  expect(bytes.length).toBeGreaterThan(300_000);
+  for (const offset of [1, 4, 13, 100_000, bytes.length - 3]) {
+    expect((await read(copy.read(offset))).equals(bytes.subarray(offset))).toBe(true);
+  }
+  copy.release();
+  await settled();
+  expect(await tablesIn(from.fs, '/a/copies')).toBe(0);
 
-    const to = await openAt('/b');
-    await to.lsm.put(keyOf(999), 'was here');
-    const received = await to.copies.receive(
-      GROUP,
-      (async function* () {
-        for (let at = 0; at < bytes.length; at += 70_001) yield bytes.subarray(at, at + 70_001);
-      })(),
-    );
-    await received.install(Uint8Array.of(1));
-    const found = Array.from(to.lsm.scanSync());
-    expect(found).toHaveLength(300);
-    expect(found.every(([, value]) => value.length === 1000)).toBe(true);
-    expect(await tablesIn(to.fs, '/b/copies')).toBe(0);
-    await Promise.all([from.lsm.close(), to.lsm.close()]);
-  });
-}
+  const to = await openAt('/b');
+  await to.lsm.put(keyOf(999), 'was here');
+  const received = await to.copies.receive(
+    GROUP,
+    (async function* () {
+      for (let at = 0; at < bytes.length; at += 70_001) yield bytes.subarray(at, at + 70_001);
+    })(),
+  );
+  await received.install(Uint8Array.of(1));
+  const found = Array.from(to.lsm.scanSync());
+  expect(found).toHaveLength(300);
+  expect(found.every(([, value]) => value.length === 1000)).toBe(true);
+  expect(await tablesIn(to.fs, '/b/copies')).toBe(0);
+  await Promise.all([from.lsm.close(), to.lsm.close()]);
+});
 
 test('a snapshot in parts uses disk space only for the parts in flight', async () => {
   const { fs, lsm, copies } = await filled();
@@ -134,7 +132,7 @@ test('a snapshot in parts uses disk space only for the parts in flight', async (
 
 test('a snapshot that does not fit on the disk is refused before it is written', async () => {
   const from = await filled();
-  const bytes = await read(from.copies.export(GROUP, true).read(0));
+  const bytes = await read(from.copies.export(GROUP).read(0));
   const to = await openAt('/b', new MemoryFileSystem({ capacityBytes: 330_000 }));
   const chunks = (async function* () {
     yield bytes.subarray(0, 100);

@@ -55,7 +55,7 @@ const damageKey = (fs: MemoryFileSystem, position: number): void =>
   fs.openSync(TABLE, 'write').writeSync(Uint8Array.of(1), position * 1012 + 500);
 
 const exported = async (storage: LsmStorage, group: GroupId): Promise<Buffer> => {
-  const snapshot = storage.snapshots.export(group, true);
+  const snapshot = storage.snapshots.export(group);
   const chunks: Uint8Array[] = [];
   try {
     for await (const chunk of snapshot.read(0)) chunks.push(chunk);

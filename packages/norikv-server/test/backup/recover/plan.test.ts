@@ -1,7 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import { checkNothingMissing, planRecovery, type RecoveryPlan } from '../../../src/backup/recover/plan.js';
 import { describePlan, planJson } from '../../../src/cli/recover/report.js';
-import { CROSS_SHARD_LEVEL } from '../../../src/domain/cluster/features.js';
 import { at, backupAt, placed, replica, surveyOf, usersAt } from './surveys.js';
 
 /** For each group: `lost` or `intact`, and the node or the kind of its origin. */
@@ -122,9 +121,7 @@ test('the plan for 1,024 groups has a few short lines, and its JSON lists every 
   expect(text).toContain('acknowledged writes may be missing, and writes that failed may appear');
   expect(text.split('\n').length).toBeLessThan(20);
   expect(planJson(plan).groups).toHaveLength(1024);
-  expect(text).not.toContain('transaction');
-  const later = { ...plan, layout: { ...plan.layout, featureLevel: CROSS_SHARD_LEVEL } };
-  expect(describePlan(later, '')).toContain('may be applied in part if it wrote to any of 2-3, 6-7,');
+  expect(text).toContain('may be applied in part if it wrote to any of 2-3, 6-7,');
 });
 
 test('an emptied replica is no origin, and shows that its group was used (rule 25)', () => {

@@ -1,25 +1,21 @@
 // Backups of a group with raised limits, and of the groups that have just inherited its deduplication table.
 import { MemoryFileSystem } from 'nori-io/memory';
 import { expect, test } from 'vitest';
-import { SPLIT_LEVEL, VIEWS_LEVEL } from '../../../src/domain/cluster/features.js';
+import { SPLIT_LEVEL } from '../../../src/domain/cluster/features.js';
 import { ONLY_GROUP } from '../../../src/domain/cluster/split-state.js';
 import { apply, identityOf, onlyGroup, put, split } from '../../domain/dedup/machines.js';
-import { openRestored, operation, planOf, restore, SourceGroups } from './source-groups.js';
+import { openRestored, operation, restore, SourceGroups } from './source-groups.js';
 
-test.each([true, false])(
-  'a recovery has the raised limits and their level (in its snapshot: %s)',
-  async (inSnapshot) => {
-    await using source = await SourceGroups.open(1);
-    await source.write({ identity: undefined, operations: [operation('k', 'v')] }, source.timeMs, 7);
-    if (inSnapshot) await source.snapshot(ONLY_GROUP);
-    const reader = source.reader({ kind: 'recovery', featureLevel: VIEWS_LEVEL });
-    expect((await planOf(reader)).featureLevel).toBe(SPLIT_LEVEL);
-    const fs = new MemoryFileSystem();
-    await restore(fs, reader);
-    await using restored = await openRestored(fs);
-    expect(restored.machines.get(ONLY_GROUP).hasRaisedLimits).toBe(true);
-  },
-);
+test.each([true, false])('a recovery has the raised limits (in its snapshot: %s)', async (inSnapshot) => {
+  await using source = await SourceGroups.open(1);
+  await source.write({ identity: undefined, operations: [operation('k', 'v')] }, source.timeMs, 7);
+  if (inSnapshot) await source.snapshot(ONLY_GROUP);
+  const reader = source.reader({ kind: 'recovery', featureLevel: 11 });
+  const fs = new MemoryFileSystem();
+  await restore(fs, reader);
+  await using restored = await openRestored(fs);
+  expect(restored.machines.get(ONLY_GROUP).hasRaisedLimits).toBe(true);
+});
 
 test('a restore does not apply the logged retry of an inherited write, and keeps the table', async () => {
   const sealed = onlyGroup();

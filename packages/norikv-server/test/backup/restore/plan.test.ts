@@ -15,7 +15,7 @@ import { IdentityGuard } from '../../../src/core/cluster/identity-guard.js';
 import { mixedRestoreError } from '../../../src/core/cluster/mixed-restore.js';
 import { MetaGroup } from '../../../src/core/meta/meta-group.js';
 import { decodeCapabilities } from '../../../src/domain/cluster/capabilities.js';
-import { TRANSACTIONS_LEVEL, WORKERS_LEVEL } from '../../../src/domain/cluster/features.js';
+import { FEATURE_LEVEL } from '../../../src/domain/cluster/features.js';
 import { MetaState } from '../../../src/domain/cluster/meta-state.js';
 import { planChanges } from '../../../src/domain/cluster/placement-plan.js';
 import { UserTable } from '../../../src/domain/users/user-table.js';
@@ -76,7 +76,7 @@ describe('the shares of a plan', () => {
     expect([rows, Object.keys(rows).length]).toEqual([expected.rows(), 96]);
     const state = await metaOf(disks.get('n1')!);
     expect([[...state.users.users.keys()], state.zoneOf('n2')]).toEqual([['app'], members[1]!.zone]);
-    expect(state.level).toBe(members === SIX ? TRANSACTIONS_LEVEL : WORKERS_LEVEL);
+    expect(state.level).toBe(FEATURE_LEVEL);
   });
 
   test('all have the level that only one group of a recovery needs', async () => {
@@ -84,7 +84,7 @@ describe('the shares of a plan', () => {
     await small.write({ identity: undefined, operations: [], txn: txnOf({ writes: [incrementOf('n')] }) });
     const reader = small.reader({ kind: 'recovery', featureLevel: 3 });
     const { disks } = await restoreAll(reader, await planOf(reader, { members: SIX }));
-    expect((await metaOf(disks.get('n6')!)).level).toBe(TRANSACTIONS_LEVEL);
+    expect((await metaOf(disks.get('n6')!)).level).toBe(FEATURE_LEVEL);
   });
 
   test('owe no event for an expired key, which the compactions of only some nodes may have dropped', async () => {

@@ -6,7 +6,7 @@ import { openDataDir } from '../../../src/adapters/storage/data-dir.js';
 import type { BackupReader } from '../../../src/backup/repository/backup.js';
 import { readKeys } from '../../../src/backup/restore/read-keys.js';
 import { MetaGroup } from '../../../src/core/meta/meta-group.js';
-import { FEATURE_LEVEL, TRANSACTIONS_LEVEL } from '../../../src/domain/cluster/features.js';
+import { FEATURE_LEVEL } from '../../../src/domain/cluster/features.js';
 import { asGroupId } from '../../../src/domain/cluster/groups.js';
 import type { UserTable } from '../../../src/domain/users/user-table.js';
 import { check, incrementOf, putOf, touchOf, txnOf } from '../../core/txns.js';
@@ -67,7 +67,7 @@ describe('the restored directory', () => {
     expect([...formats].sort()).toEqual(stateFormats);
   });
 
-  test('has the meta state of a bootstrapped node, with the users and their feature level', async () => {
+  test('has the meta state of a bootstrapped node, with the users and the newest feature level', async () => {
     await using source = await smallSource();
     const metaAfterRestore = async (featureLevel = 3) => {
       const fs = new MemoryFileSystem();
@@ -75,29 +75,14 @@ describe('the restored directory', () => {
       return (await MetaGroup.open(new AtomicFile(fs, `${DATA_DIR}/store-0/meta`), systemClock)).state;
     };
     const plain = await metaAfterRestore();
-    expect([plain.level, (await metaAfterRestore(TRANSACTIONS_LEVEL)).level]).toEqual([3, TRANSACTIONS_LEVEL]);
+    expect([plain.level, (await metaAfterRestore(6)).level]).toEqual([FEATURE_LEVEL, FEATURE_LEVEL]);
     expect(plain.groups.map(({ replicas }) => replicas)).toEqual(new Array(3).fill([{ replicaId: 1, nodeId: 'n1' }]));
 
     const change = { kind: 'add', name: 'app', isAdmin: true, grants: [], tokens: [] } as const;
     source.users = source.users.apply({ expectedRevision: 0, changeId: 7, change }) as UserTable;
     const secured = await metaAfterRestore();
-    expect(secured.level).toBe(4);
     expect(secured.users.encode()).toEqual(source.users.encode());
   });
-
-  // The survivor that a recovery asks for the level can lag behind the data groups.
-  test.each(['log', 'snapshot'])(
-    'has the level of a transaction in the %s, even if the backup names a lower one',
-    async (place) => {
-      await using source = await smallSource();
-      await source.write({ identity: undefined, operations: [], txn: txnOf({ writes: [incrementOf('n')] }) });
-      if (place === 'snapshot') await source.snapshot(FIRST);
-      const fs = new MemoryFileSystem();
-      await restore(fs, source.reader({ featureLevel: 3, kind: 'recovery' }));
-      const { state } = await MetaGroup.open(new AtomicFile(fs, `${DATA_DIR}/store-0/meta`), systemClock);
-      expect(state.level).toBe(TRANSACTIONS_LEVEL);
-    },
-  );
 
   test.each([
     { name: 'the clock', nowMs: START_MS + 9000, sourceTerm: 5, term: START_MS / 1000 + 9 },

@@ -15,7 +15,6 @@ import { parseMembers } from '../../../src/cli/restore/members.js';
 import { Router } from '../../../src/core/requests/router.js';
 import { type ApplyResult, GroupStateMachine } from '../../../src/core/state-machine/group-state-machine.js';
 import { takeSnapshot } from '../../../src/core/store/snapshot-format.js';
-import { TRANSACTIONS_LEVEL } from '../../../src/domain/cluster/features.js';
 import { votersOnly } from '../../../src/domain/cluster/group-config.js';
 import { evenRanges, type GroupId, SHARD_COUNT } from '../../../src/domain/cluster/groups.js';
 import { ByteWriter } from '../../../src/domain/codec/byte-writer.js';
@@ -132,7 +131,7 @@ export class SourceGroups {
         addedBytes: 0,
         clusterId: 'a'.repeat(32),
         timeMs: this.timeMs,
-        featureLevel: TRANSACTIONS_LEVEL,
+        featureLevel: 6,
         groupOfShard: evenRanges(SHARD_COUNT, router.groupCount),
         groupCount: router.groupCount,
         users: this.users.encode(),

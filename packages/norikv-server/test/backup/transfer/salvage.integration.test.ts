@@ -197,7 +197,6 @@ test('lists a whole group whose responding replicas have unapplied entries', asy
 test.each([
   ['is emptied', () => cluster.complete(storeOf('n3').storage.snapshots.empty(1, Uint8Array.of(1))), /n3 has no data/],
   ['has diverged', () => storeOf('n3').damage.diverged.add(1), /n3 has diverged/],
-  ['runs an older release', () => fail(['n3'], 'UNIMPLEMENTED'), /n3 runs an older release .* --salvage/],
 ])('a replica that %s fills no gap', async (_, prepare, reason) => {
   await start(3);
   for (const nodeId of ['n1', 'n2']) await damage(nodeId, 'k005');
@@ -208,8 +207,8 @@ test.each([
 
 test('fails if no member can be read, or the cluster is split meanwhile', async () => {
   await start(1);
-  fail(hosts, 'UNIMPLEMENTED');
-  await expect(salvage()).rejects.toThrow('older release');
+  fail(hosts);
+  await expect(salvage()).rejects.toThrow('It is down');
   beforeCall = (_, isRead) => isRead && groups.push(2);
   await expect(salvage()).rejects.toThrow('After a split');
 });

@@ -14,7 +14,7 @@ import { memoryLimitsFor } from '../../../src/domain/memory-limits.js';
 import { LEADER_WAIT_MS } from '../../../src/domain/timing.js';
 import { silentLogger } from '../../../src/ports/logger.js';
 import { testAdmission, testLink } from '../../adapters/support/admission.js';
-import { ALL_FEATURES, locatorOf, locksOf, utf8 } from '../fixture.js';
+import { locatorOf, locksOf, utf8 } from '../fixture.js';
 import { MIB, StoreCluster } from '../store-cluster.js';
 
 const IDS = ['n1', 'n2', 'n3'];
@@ -44,7 +44,7 @@ const start = async (mib) => {
   const peersOf = (nodeId) => ({ nodeId, reachable: () => IDS, membersOf: (group) => MEMBERS[group], forward });
   for (const id of IDS) {
     const { store } = cluster.node(id);
-    services[id].open({ router, store, peers: peersOf(id), locks: locksOf(store, clock), features: ALL_FEATURES });
+    services[id].open({ router, store, peers: peersOf(id), locks: locksOf(store, clock) });
   }
   const node = new RequestForwarder(services.n1, clock, noopMeter, limits);
   node.connect(peersOf('n1'), {

@@ -135,7 +135,7 @@ test('under load, overlapping coordinators each succeed at once with committed p
 
 test.each([
   ['frozen', () => NEVER],
-  ['older', () => Promise.reject(new NodeError('UNIMPLEMENTED', 'Unknown peer call method 11.'))],
+  ['starting', () => Promise.reject(new NodeError('UNAVAILABLE', 'The node is starting.'))],
 ])('a node that leads nothing does not delay a cut when it is %s', async (_, respond) => {
   onStep = (nodeId) => (nodeId === 'c' ? respond() : undefined);
   const beganMs = cluster.clock.monotonic();
@@ -144,19 +144,15 @@ test.each([
   expect(steps).toEqual(['locate b', 'locate c', 'pause b', 'resume b']);
 });
 
-test.each([
-  ['frozen', () => NEVER, /^Raft group 2 has no leader that this node can reach\. Node b did not report/],
-  [
-    'older',
-    () => Promise.reject(new NodeError('UNIMPLEMENTED', 'Unknown peer call method 11.')),
-    /node b runs an older release\. Finish the upgrade/,
-  ],
-])('a leader that is %s fails the cut, and no node is paused', async (_, respond, message) => {
-  onStep = (nodeId) => (nodeId === 'b' ? respond() : undefined);
-  await expect(complete(coordinatorOn('c').cut())).rejects.toThrow(message);
-  await expect(complete(coordinatorOn('c').startGroups())).rejects.toThrow(message);
-  expect(new Set(steps)).toEqual(new Set(['locate a', 'locate b']));
-});
+test.each([['frozen', () => NEVER, /^Raft group 2 has no leader that this node can reach\. Node b did not report/]])(
+  'a leader that is %s fails the cut, and no node is paused',
+  async (_, respond, message) => {
+    onStep = (nodeId) => (nodeId === 'b' ? respond() : undefined);
+    await expect(complete(coordinatorOn('c').cut())).rejects.toThrow(message);
+    await expect(complete(coordinatorOn('c').startGroups())).rejects.toThrow(message);
+    expect(new Set(steps)).toEqual(new Set(['locate a', 'locate b']));
+  },
+);
 
 test('an attempt is discarded if a log grows after its pause has expired', async () => {
   const outcomes: string[] = [];

@@ -1,7 +1,6 @@
 import { VirtualClock } from 'nori-testkit';
 import { expect, test } from 'vitest';
 import { WorkerReconciler } from '../../../src/core/cluster/worker-reconciler.js';
-import { NodeError } from '../../../src/domain/node-error.js';
 import { silentLogger } from '../../../src/ports/logger.js';
 import { describeNode, ZonedCluster } from '../../domain/cluster/zoned-cluster.js';
 
@@ -20,7 +19,7 @@ const clusterOf = (workers) => {
 const reconcile = async ({ state }, workers, changes = {}) => {
   const reconciler = new WorkerReconciler({
     ...{ clock: new VirtualClock(), logger: silentLogger, nodeId: 'n1', workers, isAuto: false },
-    ...{ state: () => state, raiseLevel: () => undefined, isConfirmed: () => true },
+    ...{ state: () => state, isConfirmed: () => true },
     client: { propose: async (command) => ({ result: state.apply(command, state.epoch + 1), state }) },
     ...changes,
   });
@@ -44,15 +43,6 @@ test('a node that is being decommissioned keeps no worker, and gets none', async
   const cluster = clusterOf([2, 1, 1, 1]);
   cluster.apply({ type: 'decommission', id: 'n1', isLeaving: true });
   expect(await reconcile(cluster, 3)).toMatchObject({ leaving: ['n1', 'n1~1'], admission: { room: 0 } });
-});
-
-test('no worker is admitted before the level, and a single one does not raise it', async () => {
-  const failing = (code) => ({ raiseLevel: () => Promise.reject(new NodeError(code, 'Not yet.')) });
-  const admissionOf = async (workers, code) =>
-    (await reconcile(clusterOf([1, 1, 1]), workers, failing(code))).admission;
-  expect(await admissionOf(2, 'UNIMPLEMENTED')).toMatchObject({ room: 0, obstacle: 'Not yet.' });
-  expect(await admissionOf(2, 'UNAVAILABLE')).toBeUndefined();
-  expect(await admissionOf(1, 'UNIMPLEMENTED')).toMatchObject({ obstacle: '' });
 });
 
 test('a full cluster admits nodes but no further worker, and auto then gives way', async () => {

@@ -20,7 +20,7 @@ import type {
   WriteRequest,
 } from '../../../src/ports/kv.js';
 import { testAdmission } from '../../adapters/support/admission.js';
-import { scanQuery, utf8 } from '../fixture.js';
+import { utf8 } from '../fixture.js';
 import { incrementOf, type TxnParts, transact } from '../txns.js';
 
 const notLeader = (id?: string, term?: number): NodeError =>
@@ -56,7 +56,6 @@ class FakeNode {
     );
   }
 
-  /** Ignores `withExpiry`, like an older version. */
   scan(): Promise<ScanPage> {
     const entries = [{ key: utf8('k'), value: utf8('v'), version: { term: 1, index: 2 } }];
     return new Promise((resolve, reject) => this.#answer(() => resolve({ entries, nextToken: utf8('') }), reject));
@@ -171,13 +170,6 @@ test('a request that has queued is served locally if this node has taken over me
   expect([await Promise.all(results), sim.asked]).toEqual([['v', 'v'], ['n2']]);
 });
 
-test('a scan with expiry fails if the leader is too old to report it', async () => {
-  const { node } = makeSimulation(new FakeNode([notLeader('n2')]), { n2: new FakeNode(['done']) });
-  const query = scanQuery({ prefix: utf8('k') });
-  expect((await node.scan(query)).entries).toHaveLength(1);
-  await expect(node.scan({ ...query, withExpiry: true })).rejects.toMatchObject({ code: 'UNIMPLEMENTED' });
-});
-
 test('waits for an election and forwards to the new leader', async () => {
   const own = new FakeNode([notLeader('n2'), changing, notLeader('n3')]);
   const sim = makeSimulation(own, { n2: new FakeNode([changing]), n3: new FakeNode(['done']) });
@@ -230,15 +222,11 @@ test('retries a write that certainly did not reach the leader', async () => {
   expect(await write(sim)).toBe('written 4, written 5');
 });
 
-test('returns final errors, and a leader hint if the leader is too old for forwarding', async () => {
+test('returns final errors', async () => {
   const refused = new FakeNode([new NodeError('VERSION_MISMATCH', 'no')]);
   expect(await write(makeSimulation(new FakeNode([notLeader('n2')]), { n2: refused }))).toBe(
     'VERSION_MISMATCH, VERSION_MISMATCH',
   );
-  const old = makeSimulation(new FakeNode([notLeader('n2')]), { n2: new FakeNode(['done']) }, [
-    new NodeError('UNIMPLEMENTED', 'Peer call 4 is not known.'),
-  ]);
-  expect(await read(old)).toBe('NOT_LEADER');
 });
 
 test('fails with the local refusal if no leader appears in time', async () => {

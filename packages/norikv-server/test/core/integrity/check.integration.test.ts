@@ -229,7 +229,6 @@ const failCalls = (error: NodeError): void => {
 
 test.each<[string, () => unknown]>([
   ['the node is down or unreachable', () => (reachable = ['n1'])],
-  ['the node runs a version without', () => failCalls(new NodeError('UNIMPLEMENTED', 'Unknown.'))],
   ['the node does not respond', () => failCalls(new NodeError('UNAVAILABLE', 'Timed out.', { isLost: true }))],
   ['the replica is damaged', () => damaged.add('n3')],
   ['the replica is behind', () => ['n1', 'n2'].map((nodeId) => cluster.network.disconnect(nodeId, 'n3'))],

@@ -11,7 +11,7 @@ import type { LockWait, Txn, TxnFailure, TxnResult, TxnSuccess } from '../../../
 import type { GroupPeers } from '../../../src/ports/group-peers.js';
 import type { TxnRequest } from '../../../src/ports/kv.js';
 import { testAdmission } from '../../adapters/support/admission.js';
-import { ALL_FEATURES, get, locatorOf, locksOf, put, remove, utf8 } from '../fixture.js';
+import { get, locatorOf, locksOf, put, remove, utf8 } from '../fixture.js';
 import { StoreCluster } from '../store-cluster.js';
 
 const IDS = ['n1', 'n2', 'n3'];
@@ -47,7 +47,7 @@ const start = async (holderTtlMs?: number) => {
         new ForwardedRequestHandler(services[IDS.indexOf(to)]!, clock, testAdmission(clock)).handle(body),
     };
     const locks = locksOf(store, clock);
-    const others = { features: ALL_FEATURES, watch: unused, decommission: unused, check: unused };
+    const others = { watch: unused, decommission: unused, check: unused };
     services[at]!.open({ router, store, peers, locks, ...others });
     const forwarder = new RequestForwarder(services[at]!, clock, noopMeter);
     forwarder.connect(peers, {
@@ -264,22 +264,6 @@ test('a new leader hands no released lock to a newcomer before earlier waiters c
   expect(await holder()).toBe('earlier');
 });
 
-test('a busy lock stays free for older SDKs after four handovers, at most every two seconds', async () => {
-  const { cluster, join, release, done, holder } = await start();
-  await cluster.pass(300);
-  const gaps: number[] = [];
-  for (let handover = 0; handover < 10; handover++) {
-    const poll = await join(`w${handover}`);
-    // Two polls take over two seconds.
-    if (handover === 0) for (let i = 0; i < 2; i++) await done(poll());
-    const open = poll();
-    await release();
-    if ((await holder()) === undefined) gaps.push(handover);
-    await done(open);
-  }
-  expect(gaps).toEqual([4]);
-});
-
 test('the retry of a tryLock that is in flight gets its result', async () => {
   const { release, claim, done } = await start();
   await release();
@@ -305,23 +289,6 @@ test('a new leader restores the order from tickets, and knows the result of an e
   expect(await holder()).toBe('b');
   await release();
   expect(await holder()).toBe('c');
-});
-
-test.each([
-  ['takes', 'old'],
-  ['misses', 'b'],
-])('an SDK that does not queue has a turn, and %s it', async (_, next) => {
-  const { cluster, join, send, release, done, holder } = await start();
-  (await join('a'))();
-  expect((await done(send(claimOf('old')))).ok).toBe(false);
-  (await join('b'))();
-  await release();
-  expect(await holder()).toBe('a');
-  await release();
-  await cluster.pass(100);
-  if (next === 'old') send(claimOf('old'));
-  await cluster.pass(200);
-  expect(await holder()).toBe(next);
 });
 
 test('a shutdown ends open polls and refuses new ones', async () => {

@@ -36,7 +36,6 @@ const pack = (requests: WriteRequest[]): WriteRequest[][] => {
   const pending: PendingWrites = new Map([[asGroupId(1), requests]]);
   const entries = new EntryPacker().pack(pending, {
     monotonicMs: 0,
-    entryFormat: 2,
     entryTimeMs: () => 0,
     allowance: () => Number.POSITIVE_INFINITY,
     taken: () => {},
@@ -97,7 +96,6 @@ test('the stored values that its writes will load fill a batch, also across grou
   const pending: PendingWrites = new Map(Array.from({ length: 24 }, (_, i) => [asGroupId(i + 1), [put('k')]]));
   const entries = new EntryPacker().pack(pending, {
     monotonicMs: 0,
-    entryFormat: 2,
     entryTimeMs: () => 0,
     allowance: () => Number.POSITIVE_INFINITY,
     loadedBytes: () => 2 ** 20,

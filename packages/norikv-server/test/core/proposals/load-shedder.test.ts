@@ -37,7 +37,15 @@ const setUp = () => {
   };
   const clocks = new GroupClocks(clock, localTime(clock));
   const screen = { refusalOf: () => undefined };
-  const queue = new ProposalQueue({ log, storage: {}, clock, meter: noopMeter, clocks, screen, level: () => 2 });
+  const queue = new ProposalQueue({
+    log,
+    storage: {},
+    clock,
+    meter: noopMeter,
+    clocks,
+    screen,
+    baseLevel: { isOpen: () => true },
+  });
   let sequence = 0;
   const write = (client: number, count: number, timeoutMs = Number.POSITIVE_INFINITY, bytes = 1): WriteRequest[] =>
     Array.from({ length: count }, () => {

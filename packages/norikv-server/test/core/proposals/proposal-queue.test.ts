@@ -27,7 +27,7 @@ test('the queue of writes that wait for a leader is bounded (rule 13)', async ()
     meter: noopMeter,
     clocks: times,
     screen,
-    level: () => 2,
+    baseLevel: { isOpen: () => true },
   });
   const errors: NodeError[] = [];
   const value = new Uint8Array(1024 * 1024);
@@ -65,7 +65,7 @@ test('the pending-writes gauge counts queued writes', () => {
     meter,
     clocks: times,
     screen,
-    level: () => 2,
+    baseLevel: { isOpen: () => true },
   });
   for (let i = 0; i < 3; i++) writes.advanceTime(asGroupId(1), i, Number.POSITIVE_INFINITY, () => {});
   expect(meter.value('kv_pending_writes')).toBe(3);

@@ -3,7 +3,6 @@ import { noopMeter } from 'nori-observe';
 import { expect, test } from 'vitest';
 import { ProposalQueue } from '../../../src/core/proposals/proposal-queue.js';
 import { GroupClocks } from '../../../src/core/state-machine/group-clocks.js';
-import { VIEWS_LEVEL } from '../../../src/domain/cluster/features.js';
 import { HeldClock } from '../fixture.js';
 import { localTime } from '../local-time.js';
 
@@ -27,7 +26,7 @@ const open = () => {
     meter: noopMeter,
     clocks: new GroupClocks(clock, localTime(clock)),
     screen: { refusalOf: () => undefined },
-    level: () => VIEWS_LEVEL,
+    baseLevel: { isOpen: () => true },
   });
   let counter = 0;
   const queueSteps = (count) => {

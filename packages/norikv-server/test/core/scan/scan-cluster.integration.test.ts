@@ -3,15 +3,15 @@
 import { Lsm } from 'nori-lsm';
 import { loadKeyHasher } from 'norikv-protocol';
 import { afterEach, describe, expect, test, vi } from 'vitest';
+import { Sweeper } from '../../../src/core/expiry/sweeper.js';
 import { Router } from '../../../src/core/requests/router.js';
 import { serveReadIndexes } from '../../../src/core/scan/read-index-server.js';
-import { BARRIER_MS_MAX, type PartContext, ScanPartServer } from '../../../src/core/scan/scan-part.js';
+import { type PartContext, ScanPartServer } from '../../../src/core/scan/scan-part.js';
 import { KvService } from '../../../src/core/service/kv-service.js';
 import { sleep } from '../../../src/core/time/waiting.js';
-import { TRANSACTIONS_LEVEL } from '../../../src/domain/cluster/features.js';
 import { evenRanges, type GroupId, SHARD_COUNT } from '../../../src/domain/cluster/groups.js';
 import { NodeError } from '../../../src/domain/node-error.js';
-import { decodePartRequest, decodePartResponse, encodePartRequest } from '../../../src/domain/peer-calls/scan-part.js';
+import { decodePartResponse } from '../../../src/domain/peer-calls/scan-part.js';
 import type { GroupPeers } from '../../../src/ports/group-peers.js';
 import type { ScanQuery } from '../../../src/ports/kv.js';
 import { locatorOf, locksOf, type PutOptions, put, scanQuery, text, utf8 } from '../fixture.js';
@@ -21,17 +21,20 @@ const GROUPS = 15;
 const KEYS = Array.from({ length: 300 }, (_, i) => `k${String(i).padStart(3, '0')}`);
 
 let running: StoreCluster | undefined;
-afterEach(() => running?.close());
+afterEach(() => {
+  vi.restoreAllMocks();
+  return running?.close();
+});
 
 /** Nodes n1, n2 and so on, with all of {@link KEYS}. Node n1 coordinates the scans. */
-const start = async (nodeCount: number, level?: number, { workers = 1, gatheredOn = 0 } = {}) => {
+const start = async (nodeCount: number, isSweeping = true, { workers = 1, gatheredOn = 0 } = {}) => {
   const idOf = (node: number, worker: number) => `n${(node % nodeCount) + 1}${worker === 0 ? '' : `~${worker}`}`;
   const nodeIds = Array.from({ length: nodeCount * workers }, (_, i) => idOf(i, Math.floor(i / nodeCount)));
   const membersOf = (group: GroupId): string[] =>
     [0, 1, 2].slice(0, nodeCount).map((i) => idOf((gatheredOn > 0 ? gatheredOn - 1 : group) + i, group % workers));
   const cluster = new StoreCluster(membersOf);
   running = cluster;
-  cluster.level = level ?? cluster.level;
+  if (!isSweeping) vi.spyOn(Sweeper.prototype, 'schedule').mockReturnValue();
   await cluster.start(...nodeIds);
   const { clock } = cluster;
   const router = new Router(await loadKeyHasher(), evenRanges(SHARD_COUNT, GROUPS));
@@ -41,8 +44,6 @@ const start = async (nodeCount: number, level?: number, { workers = 1, gatheredO
     onIndexes: async (_nodeId: string): Promise<void> => {},
     onPart: async (_nodeId: string): Promise<void> => {},
   };
-  /** Nodes that ignore the requests for expiry and for keys only, as older versions do. */
-  const olderNodes = new Set<string>();
   const peersOf = (self: string): GroupPeers => ({
     nodeId: self,
     reachable: () => nodeIds.filter((nodeId) => nodeId !== self),
@@ -57,16 +58,7 @@ const start = async (nodeCount: number, level?: number, { workers = 1, gatheredO
     },
     scanPart: async (nodeId, request) => {
       calls.parts++;
-      const understood = olderNodes.has(nodeId)
-        ? encodePartRequest({
-            ...decodePartRequest(request),
-            withExpiry: false,
-            keysOnly: false,
-            isShare: false,
-            indexes: [],
-          })
-        : request;
-      const response = await partServers.get(nodeId)!.handle(understood);
+      const response = await partServers.get(nodeId)!.handle(request);
       await hooks.onPart(nodeId);
       calls.shippedEntries += decodePartResponse(response).entries.length;
       return response;
@@ -84,7 +76,6 @@ const start = async (nodeCount: number, level?: number, { workers = 1, gatheredO
     service.open({
       ...contextOf(nodeId),
       leaders: locatorOf(peersOf(nodeId), cluster.node(nodeId).log, clock),
-      features: { requireTransactions: unused, allowReadOnlyTransactions: unused },
       locks: locksOf(cluster.node(nodeId).store, clock),
       watch: unused,
       decommission: unused,
@@ -110,7 +101,7 @@ const start = async (nodeCount: number, level?: number, { workers = 1, gatheredO
   const remoteKey = KEYS.find((key) => leaderOf(key) === idOf(1, workers - 1))!;
   /** Reads {@link remoteKey} or its successor, with a scan of all groups. */
   const scanRemote = (query: Partial<ScanQuery> = {}) => scan({ start: utf8(remoteKey), limit: 1, ...query });
-  return { cluster, calls, hooks, olderNodes, complete, leaderOf, write, page, scan, remoteKey, scanRemote };
+  return { cluster, calls, hooks, complete, leaderOf, write, page, scan, remoteKey, scanRemote };
 };
 
 const rowsOf = (keys: readonly string[]): string[] => keys.map((key) => `${key}=old`);
@@ -128,16 +119,6 @@ describe('a scan with expiry', () => {
     }
     expect(entries.slice(40).map(({ expiresAtMs }) => expiresAtMs)).toEqual(new Array(40).fill(0));
     expect((await complete(page({ limit: 80 }))).entries.filter((entry) => 'expiresAtMs' in entry)).toEqual([]);
-  });
-
-  test('fails if an older node reads a part, while a plain scan works', async () => {
-    const { olderNodes, complete, scan } = await start(5);
-    olderNodes.add('n2');
-    await expect(complete(scan({ limit: 50, withExpiry: true }))).rejects.toMatchObject({
-      code: 'UNIMPLEMENTED',
-      message: expect.stringContaining('Node n2 is too old'),
-    });
-    expect(await complete(scan({ limit: 50 }))).toEqual(rowsOf(KEYS.slice(0, 50)));
   });
 });
 
@@ -212,40 +193,6 @@ describe('a node with a replica of every group', () => {
     expect(calls).toMatchObject({ indexes: 3, parts: 0 });
   });
 
-  test('requests parts from an older node, and asks it for read indexes again later', async () => {
-    const { cluster, calls, hooks, complete, scan } = await start(3);
-    hooks.onIndexes = async (nodeId) => {
-      if (nodeId === 'n2') throw new NodeError('UNIMPLEMENTED', 'Unknown peer call method 8.');
-    };
-    for (let i = 0; i < 3; i++) expect(await complete(scan({ limit: 50 }))).toEqual(rowsOf(KEYS.slice(0, 50)));
-    expect(calls).toMatchObject({ indexes: 4, parts: 6 });
-    hooks.onIndexes = async () => {};
-    await cluster.pass(5000);
-    await complete(scan({ limit: 50 }));
-    expect(calls).toMatchObject({ indexes: 6, parts: 6 });
-  });
-
-  test('waits only once for a frozen node while an older node leads groups', async () => {
-    const { cluster, calls, hooks, complete, scan } = await start(3);
-    const { clock } = cluster;
-    hooks.onIndexes = async (nodeId) => {
-      if (nodeId === 'n2') throw new NodeError('UNIMPLEMENTED', 'Unknown peer call method 8.');
-      await new Promise<void>((resolve) => clock.setTimer(BARRIER_MS_MAX, resolve));
-      throw new NodeError('UNAVAILABLE', 'No response.');
-    };
-    await complete(scan({ limit: 50 }));
-    const startMs = clock.monotonic();
-    expect(await complete(scan({ limit: 50 }))).toEqual(rowsOf(KEYS.slice(0, 50)));
-    expect(clock.monotonic() - startMs).toBeLessThan(BARRIER_MS_MAX / 4);
-    // Once the node has responded again, rounds wait for it.
-    hooks.onIndexes = () => new Promise((resolve) => clock.setTimer(20, resolve));
-    await cluster.pass(5000);
-    await complete(scan({ limit: 50 }));
-    calls.parts = 0;
-    await complete(scan({ limit: 50 }));
-    expect(calls.parts).toBe(0);
-  });
-
   test('meets a deadline although a leader sends no read indexes', async () => {
     const { cluster, hooks, complete, scan } = await start(3);
     hooks.onIndexes = () => new Promise(() => {});
@@ -254,8 +201,8 @@ describe('a node with a replica of every group', () => {
   });
 
   test('leaves an expiry that is not committed to the leader (rule 10)', async () => {
-    // At a higher level, a sweep would commit the expiry first.
-    const { cluster, calls, complete, write, remoteKey, scanRemote } = await start(3, TRANSACTIONS_LEVEL);
+    // A sweep would commit the expiry first.
+    const { cluster, calls, complete, write, remoteKey, scanRemote } = await start(3, false);
     await write([remoteKey], 'brief', { ttlMs: 500 });
     expect(await complete(scanRemote())).toEqual([`${remoteKey}=brief`]);
     expect(calls.parts).toBe(0);
@@ -268,10 +215,9 @@ describe('a node with a replica of every group', () => {
   });
 });
 
-describe.each([3, 5])('without values, on %i nodes of which one is older', (nodeCount) => {
+describe.each([3, 5])('without values, on %i nodes', (nodeCount) => {
   test('pages of keys and of counts cover the live keys once', async () => {
-    const { cluster, olderNodes, complete, write, page } = await start(nodeCount, TRANSACTIONS_LEVEL);
-    olderNodes.add('n2');
+    const { cluster, complete, write, page } = await start(nodeCount, false);
     await write(KEYS.slice(200), 'brief', { ttlMs: 100 });
     await cluster.pass(200);
     const pagesOf = async (query: Partial<ScanQuery>) => {
@@ -361,7 +307,7 @@ describe('a node with replicas of some groups', () => {
 
 describe('a node with two workers', () => {
   /** `remoteKey` is led by n2~1, and followed by the coordinator's sibling n1~1. */
-  const startWorkers = (level?: number) => start(3, level, { workers: 2 });
+  const startWorkers = (isSweeping = true) => start(3, isSweeping, { workers: 2 });
   const FIRST_ROWS = rowsOf(KEYS.slice(0, 50));
 
   test.each([
@@ -417,7 +363,7 @@ describe('a node with two workers', () => {
   });
 
   test("judges expiry by the leader's time, although the clock of the sibling is behind (rule 10)", async () => {
-    const { cluster, complete, write, remoteKey, scanRemote } = await startWorkers(TRANSACTIONS_LEVEL);
+    const { cluster, complete, write, remoteKey, scanRemote } = await startWorkers(false);
     vi.spyOn(cluster.node('n1~1').store, 'hasReached').mockReturnValue(false);
     await write([remoteKey], 'brief', { ttlMs: 500 });
     expect(await complete(scanRemote())).toEqual([`${remoteKey}=brief`]);
@@ -425,11 +371,10 @@ describe('a node with two workers', () => {
     expect(await complete(scanRemote())).toEqual(rowsOf([KEYS[KEYS.indexOf(remoteKey) + 1]!]));
   });
 
-  test.each(['is older', 'fails'])('asks the leaders without a pause if the sibling %s', async (fault) => {
-    const { cluster, hooks, olderNodes, complete, scan } = await start(3, undefined, { workers: 2, gatheredOn: 2 });
-    if (fault === 'is older') olderNodes.add('n1~1');
+  test('asks the leaders without a pause if the sibling fails', async () => {
+    const { cluster, hooks, complete, scan } = await start(3, undefined, { workers: 2, gatheredOn: 2 });
     hooks.onPart = async (nodeId) => {
-      if (fault === 'fails' && nodeId === 'n1~1') throw new NodeError('UNAVAILABLE', 'The node is starting.');
+      if (nodeId === 'n1~1') throw new NodeError('UNAVAILABLE', 'The node is starting.');
     };
     const deadlineMs = cluster.clock.monotonic() + 20;
     expect(await complete(scan({ limit: 50, deadlineMs }))).toEqual(FIRST_ROWS);

@@ -1,11 +1,10 @@
-// The rules of transactions that random ones do not reach: validation, limits, the feature gate and stored results.
+// The rules of transactions that random ones do not reach: validation, limits and stored results.
 import { MemoryFileSystem } from 'nori-io/memory';
 import { LIMITS } from 'norikv-protocol';
 import { afterEach, describe, expect, test, vi } from 'vitest';
 import { TTL_MS_MAX } from '../../../src/core/requests/validation.js';
-import { NodeError } from '../../../src/domain/node-error.js';
 import type { WriteIdentity } from '../../../src/ports/kv.js';
-import { ALL_FEATURES, type Fixture, type FixtureOptions, get, HeldClock, openFixture, put } from '../fixture.js';
+import { type Fixture, type FixtureOptions, get, HeldClock, openFixture, put } from '../fixture.js';
 import { localTime } from '../local-time.js';
 import { check, deleteOf, incrementOf, putOf, requestOf, type TxnParts, touchOf, transact, valuesOf } from '../txns.js';
 
@@ -34,9 +33,8 @@ const failure = (code: string, message = '') => ({ code, message: expect.stringC
 const lastIndex = ({ store }: Fixture): number =>
   Math.max(...[...store.activeGroups()].map((group) => store.position(group)!.index));
 
-test('an invalid or empty transaction changes nothing, and does not raise the feature level', async () => {
+test('an invalid or empty transaction changes nothing', async () => {
   const { node, store } = await open();
-  const gate = vi.spyOn(ALL_FEATURES, 'requireTransactions');
   const invalid: [TxnParts, string][] = [
     [{ reads: new Array(1000).fill('k'), writes: [deleteOf('k')] }, 'has 1001 checks, reads and writes'],
     [{ checks: [check('k', 'absent'), check('', 'absent')] }, 'Check 1: The key is empty'],
@@ -56,17 +54,7 @@ test('an invalid or empty transaction changes nothing, and does not raise the fe
   }
   await expect(transact(node, { writes: [deleteOf('k')] }, as(0))).rejects.toMatchObject(failure('INVALID_ARGUMENT'));
   expect(await transact(node, {})).toEqual({ ok: true, reads: [], writes: [] });
-  expect([gate.mock.calls, [...store.activeGroups()]]).toEqual([[], []]);
-});
-
-test('a transaction with writes waits for the feature level, and fails if it cannot be raised', async () => {
-  const { node } = await open();
-  const gate = vi.spyOn(ALL_FEATURES as { requireTransactions(): unknown }, 'requireTransactions');
-  gate.mockImplementation(() => Promise.reject(new NodeError('UNIMPLEMENTED', 'too old')));
-  await expect(transact(node, { writes: [incrementOf('k')] })).rejects.toMatchObject(failure('UNIMPLEMENTED'));
-  expect(await transact(node, { reads: ['k'] })).toMatchObject({ ok: true });
-  gate.mockImplementation(() => Promise.resolve());
-  expect(await transact(node, { writes: [incrementOf('k')] })).toMatchObject({ writes: [{ value: 1n }] });
+  expect([...store.activeGroups()]).toEqual([]);
 });
 
 test('a transaction that is cancelled or late while it is queued is not applied', async () => {

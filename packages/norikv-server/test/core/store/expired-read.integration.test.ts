@@ -2,7 +2,6 @@
 import { type Clock, systemClock } from 'nori-io';
 import { MemoryFileSystem } from 'nori-io/memory';
 import { afterEach, expect, test } from 'vitest';
-import { TRANSACTIONS_LEVEL } from '../../../src/domain/cluster/features.js';
 import { type Fixture, get, HeldClock, openFixture, put, scanAll } from '../fixture.js';
 
 let fixture: Fixture | undefined;
@@ -71,7 +70,7 @@ class SlicedClock implements Clock {
 
 test('a scan does not miss a key whose time to live is renewed while the page is read', async () => {
   const clock = new SlicedClock();
-  fixture = await openFixture({ clock, level: TRANSACTIONS_LEVEL });
+  fixture = await openFixture({ clock });
   const { node } = fixture;
   for (let i = 0; i < 200; i++) await put(node, `{t}${String(i).padStart(3, '0')}`, 'v');
   await put(node, '{t}999', 'session', { ttlMs: 1000 });
@@ -91,7 +90,7 @@ test('a scan does not miss a key whose time to live is renewed while the page is
 
 test('a scan does not miss a key whose time to live was renewed before its group was read', async () => {
   const clock = new SlicedClock();
-  fixture = await openFixture({ clock, level: TRANSACTIONS_LEVEL });
+  fixture = await openFixture({ clock });
   const { node } = fixture;
   for (let i = 0; i < 40; i++) await put(node, `other ${i}`, 'v');
   await put(node, '{t}999', 'session', { ttlMs: 1000 });

@@ -202,16 +202,6 @@ test('slow and frozen peers neither delay a confirmation nor make a right clock 
   }
 });
 
-test('peers of older releases vote through their reports, or else agree', async () => {
-  const reporting = clusterOf([YEAR_MS, 0, 0], ['current', 'reports', 'reports']);
-  await reporting.start();
-  expect(reporting.states()).toEqual(['skewed']);
-  const silent = clusterOf([0, 0, 0], ['current', 'oldest', 'oldest']);
-  silent.nodes[2]!.isUp = false;
-  await silent.start();
-  expect([silent.states(), silent.errorMs()]).toEqual([['agreed'], 0]);
-});
-
 test('a node with the check disabled follows its own clock', async () => {
   const { nodes, start, errorMs } = clusterOf([0, 0, 0], [], 0);
   await start();

@@ -9,7 +9,7 @@ const PERMIT = 9;
 const DEADLINE_MS = Number.POSITIVE_INFINITY;
 
 /** A member that has heard of a limiting queue for `HOT`. Another member leads all keys. */
-const member = ({ allowsLeaderQueues = true } = {}) => {
+const member = () => {
   const clock = new VirtualClock();
   const owner = {
     enter: vi.fn(async () => PERMIT),
@@ -23,10 +23,9 @@ const member = ({ allowsLeaderQueues = true } = {}) => {
     router: { groupOf: () => 1 },
     leaders: { leaderOf: () => ({ nodeId: 'owner' }), unlessReplaced: (_group, _member, call) => call },
     peers: { nodeId: 'self', reachable: () => ['owner'] },
-    allowsLeaderQueues: () => allowsLeaderQueues,
     remote: () => owner,
   });
-  if (allowsLeaderQueues) void control.calls.announce([{ name: hashOf(HOT), isLimiting: true }]);
+  void control.calls.announce([{ name: hashOf(HOT), isLimiting: true }]);
   const open = async (hints, openedBy = 'self') => ({
     baselines: [{ member: openedBy }],
     place: await control.admit({ reads: [OTHER], ...hints }, DEADLINE_MS),
@@ -71,20 +70,4 @@ test('a commit that fails its own condition returns its permit', async () => {
   const { control, open, reports } = member();
   control.onRejected(await open({ run: 2, contended: HOT }));
   expect(reports()).toEqual([{ queue: hashOf(HOT), permit: PERMIT, end: 'commit' }]);
-});
-
-test('beside release 0.4.0, a commit gives way for a key on which this member has seen a conflict', async () => {
-  const { control, open, owner } = member({ allowsLeaderQueues: false });
-  control.onConflict(await open({ run: 1 }, 'owner'), HOT);
-  await control.giveWay(await open({ run: 1 }, 'owner'), writing(HOT));
-  expect(owner.giveWay).toHaveBeenCalledOnce();
-});
-
-test('beside release 0.4.0, a view that is opened while runs wait tells its commit to give way', async () => {
-  const { control, open } = member({ allowsLeaderQueues: false });
-  for (let i = 0; i < 50; i++) await control.calls.finish({ queue: hashOf(HOT), permit: 0, openedMs: 0 }, 'overtaken');
-  await open({ run: 2, contended: HOT });
-  expect((await open({ run: 1 })).place.givesWay).toBe(false);
-  void open({ run: 2, contended: HOT });
-  expect((await open({ run: 1 })).place.givesWay).toBe(true);
 });

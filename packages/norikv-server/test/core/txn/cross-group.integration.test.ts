@@ -12,7 +12,6 @@ import { NodeError } from '../../../src/domain/node-error.js';
 import type { Vote } from '../../../src/domain/txn/step.js';
 import { NO_RANGES } from '../../../src/domain/watch/key-ranges.js';
 import {
-  ALL_FEATURES,
   type FixtureOptions,
   get,
   HeldClock,
@@ -150,16 +149,9 @@ test('the limits on values read and touched hold for all groups together', async
   expect(await transact(node, { writes: touches.slice(1) })).toMatchObject({ ok: true });
 });
 
-test('keys of one group take one entry, and need the feature level like any others', async () => {
+test('keys of one group take one entry', async () => {
   const { node, store } = await open();
   const keys = keysIn(1).slice(0, 2);
-  const gate = vi.spyOn(ALL_FEATURES as { requireCrossShard(): unknown }, 'requireCrossShard');
-  gate.mockImplementation(() => Promise.reject(new NodeError('UNIMPLEMENTED', 'held')));
-  for (const parts of [{ reads: keys }, { reads: [A, B] }, { writes: [putOf(A, ''), putOf(B, '')] }]) {
-    await expect(transact(node, parts)).rejects.toMatchObject(failure('UNIMPLEMENTED'));
-  }
-  expect([...store.activeGroups()]).toEqual([]);
-  gate.mockRestore();
   const { index } = await put(node, keys[0]!, '1');
   await transact(node, { writes: keys.map((key) => incrementOf(key)) });
   expect([[...store.activeGroups()], store.position(asGroupId(1))!.index]).toEqual([[1], index + 1]);
@@ -186,7 +178,7 @@ test.each([
   ['the home', [putOf(A, '')]],
 ])('an increment that %s has refused reports its expiry, also to a retry after a restart', async (_, others) => {
   const fs = new MemoryFileSystem();
-  const before = await open({ fs, level: 10 });
+  const before = await open({ fs });
   const hit = { writes: [incrementOf(B, 1n, { max: 1n, ttlMs: 60_000 }), ...others] };
   const [{ expiresAtMs }] = (await transact(before.node, hit)).writes;
   const refuse = ({ node }) => transact(node, hit, { identity: IDENTITY });
@@ -274,7 +266,7 @@ describe('a locked key', () => {
     const { store, clock, prepare, isPending } = await open();
     const { vote, end } = await prepare(A, { writes: [putOf(A, '')] });
     const log = { lastPosition: () => undefined, termAt: () => undefined };
-    const reader = new ChangeReader({ store, history: store.history, log, features: ALL_FEATURES, clock });
+    const reader = new ChangeReader({ store, history: store.history, log, clock });
     const request = { step: 'read', caller: 'n1', ranges: NO_RANGES, bytesMax: 1024 } as const;
     const read = (waitMs: number, confirm: boolean) =>
       reader.read({ ...request, waitMs, groups: [{ group: groupOf(A), after: undefined, confirm }] });
@@ -537,15 +529,6 @@ describe('a shared lock', () => {
     await isPending(requests);
     expect(await isPending(requests)).toBe(false);
     expect((await requests).slice(3).map(({ ok }) => ok)).toEqual([true, true, true, true]);
-  });
-
-  test('is exclusive below feature level 11', async () => {
-    const { node, prepare, isPending } = await open({ level: 10 });
-    const { end } = await prepare(A, { reads: [A] });
-    const read = get(node, A);
-    expect(await isPending(read)).toBe(true);
-    await end(false);
-    await read;
   });
 
   test('takes one entry for many prepares, and one for their resolves', async () => {

@@ -19,7 +19,7 @@ const connect = (resolve, sharedCall?) => {
     rpcs.push(readText(new ByteReader(body)));
     return serve(body);
   };
-  const calls = new SharedResolveCalls(txnCaller({ call })('n2'), clock);
+  const calls = new SharedResolveCalls(txnCaller({ call })('n2'));
   return async (afterMs) => {
     const results = [1, 2, 3].map((group) =>
       calls.resolve(group, RESOLUTIONS).then(
@@ -52,15 +52,4 @@ test('a shared call confirms only the groups that have applied their resolves', 
     () => refuse('UNAVAILABLE'),
   );
   expect((await lost(0)).results).toEqual(new Array(3).fill('UNAVAILABLE'));
-});
-
-test('an older member gets a call for each group, and is asked again later', async () => {
-  const send = connect(
-    async () => {},
-    () => refuse('UNIMPLEMENTED'),
-  );
-  const single = ['Resolve', 'Resolve', 'Resolve'];
-  expect(await send(0)).toEqual({ rpcs: ['ResolveGroups', ...single], results: ['ok', 'ok', 'ok'] });
-  expect((await send(60_000)).rpcs).toEqual(single);
-  expect((await send(0)).rpcs).toContain('ResolveGroups');
 });

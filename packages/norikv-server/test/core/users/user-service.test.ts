@@ -94,13 +94,6 @@ test('neither a refused change nor a retry enters the log', async () => {
   expect(node.entries).toBe(1);
 });
 
-test('names the member that is too old for users, and proposes nothing', async () => {
-  const { node, service } = await start([NEW, capabilitiesOf('0.1.0', { buildLevel: 3 })]);
-  const refusal = { code: 'UNIMPLEMENTED', message: expect.stringMatching(/^Node n2 .* Upgrade it first/) };
-  await expect(service.change(ADD_SHOP)).rejects.toMatchObject(refusal);
-  expect(node.entries).toBe(0);
-});
-
 test('has its users after a restart, but is caught up only after a refresh', async () => {
   const first = await start();
   await first.settle(first.service.change(ADD_SHOP));

@@ -9,7 +9,7 @@ const INVALID = expect.objectContaining({ code: 'INVALID_ARGUMENT' });
 const cursor = fc.record({
   clusterId: fc.uint8Array({ minLength: 16, maxLength: 16 }),
   rangesHash: fc.nat(2 ** 32 - 1),
-  positions: fc.array(fc.record({ term: fc.maxSafeNat(), index: fc.maxSafeNat() })),
+  positions: fc.array(fc.record({ term: fc.nat(), index: fc.maxSafeNat() })),
 });
 
 test('reads the cursors of format 1 that applications have stored', () => {
@@ -22,7 +22,7 @@ test('reads the cursors of format 1 that applications have stored', () => {
       { term: 3, index: 400 },
     ],
   };
-  expect([encodeCursor(stored), decodeCursor(golden)]).toEqual([golden, stored]);
+  expect(decodeCursor(golden)).toEqual(stored);
 });
 
 test('reads the cursors with times that applications have stored', () => {
@@ -33,7 +33,7 @@ test('reads the cursors with times that applications have stored', () => {
     { term: 3, index: 5, timeMs: undefined },
   ];
   const stored = { clusterId: new Uint8Array(16).fill(7), rangesHash: 5, positions };
-  expect([encodeCursor(stored, true), decodeCursor(golden)]).toEqual([golden, stored]);
+  expect([encodeCursor(stored), decodeCursor(golden)]).toEqual([golden, stored]);
 });
 
 test('round-trips with times', () => {
@@ -41,7 +41,7 @@ test('round-trips with times', () => {
   const timed = fc.array(fc.record({ term: fc.nat(), index: fc.maxSafeNat(), timeMs }));
   fc.assert(
     fc.property(cursor, timed, (each, positions) => {
-      expect(decodeCursor(encodeCursor({ ...each, positions }, true))).toEqual({ ...each, positions });
+      expect(decodeCursor(encodeCursor({ ...each, positions }))).toEqual({ ...each, positions });
     }),
   );
 });
@@ -52,7 +52,7 @@ test('a cursor of 1,024 long logs, last written months apart, leaves room in an 
     index: 2e8,
     timeMs: 1.8e12 + (i % 2) * 1e10,
   }));
-  expect(encodeCursor({ clusterId: new Uint8Array(16), rangesHash: 0, positions }, true).length).toBeLessThan(14_000);
+  expect(encodeCursor({ clusterId: new Uint8Array(16), rangesHash: 0, positions }).length).toBeLessThan(14_000);
 });
 
 test('round-trips, also with surrounding white space', () => {

@@ -19,7 +19,6 @@ test('counts the open watches, and refuses those beyond the limit until one is c
   const meter = new RecordingMeter();
   const server = { locate: unused, pin: unused, read: unused };
   const service = new WatchService({
-    allowsTimedCursors: () => true,
     router: new Router(await loadKeyHasher(), evenRanges(SHARD_COUNT, 4)),
     clusterId: new Uint8Array(16),
     client: new ReplicaClient({
@@ -33,7 +32,6 @@ test('counts the open watches, and refuses those beyond the limit until one is c
     confirmUsers: unused,
     hasOutdatedUsers: () => false,
     operations: { get: unused, scan: unused },
-    features: { requireTransactions: () => undefined, requireExpiries: unused },
     refusal: unused,
     quorum: new QuorumSignal(),
     clock: new VirtualClock(),

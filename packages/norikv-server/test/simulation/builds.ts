@@ -1,0 +1,22 @@
+// The code that a simulated node runs: this build, or that of the latest release.
+import { pathToFileURL } from 'node:url';
+import { TcpTransport } from 'nori-raft/tcp-transport';
+import { Readiness } from '../../src/adapters/requests/readiness.js';
+import { ClientPort } from '../../src/adapters/rpc/client-port.js';
+import { RequestMetrics } from '../../src/adapters/telemetry/request-metrics.js';
+import { startNodeOn } from '../../src/node.js';
+import { createAccess } from '../../src/wiring/listeners.js';
+import { recordAppliesOf } from './applied-log.js';
+
+const current = { startNodeOn, ClientPort, Readiness, RequestMetrics, createAccess, TcpTransport };
+
+/** The released build has none of the simulation's patches. */
+export const BUILDS: { current: typeof current; released?: typeof current } = { current };
+
+/** @param file from `buildReleasedNode` */
+export const loadReleased = async (file: string): Promise<void> => {
+  if (BUILDS.released !== undefined) return;
+  const released = await import(pathToFileURL(file).href);
+  recordAppliesOf(released.GroupStateMachine);
+  BUILDS.released = released;
+};

@@ -315,7 +315,7 @@ type StatusResponse struct {
 	Leaving bool `protobuf:"varint,10,opt,name=leaving,proto3" json:"leaving,omitempty"`
 	// Health problems of the node or its cluster, most severe first.
 	Problems []*Problem `protobuf:"bytes,11,rep,name=problems,proto3" json:"problems,omitempty"`
-	// The number of Raft groups that the shards are divided among. 0 from older nodes.
+	// The number of Raft groups that the shards are divided among.
 	GroupCount uint32 `protobuf:"varint,12,opt,name=group_count,json=groupCount,proto3" json:"group_count,omitempty"`
 	// Raft groups that have data on this node, not counting the meta group.
 	ActiveGroups uint32 `protobuf:"varint,13,opt,name=active_groups,json=activeGroups,proto3" json:"active_groups,omitempty"`
@@ -323,25 +323,25 @@ type StatusResponse struct {
 	LastBackupMs *uint64 `protobuf:"varint,14,opt,name=last_backup_ms,json=lastBackupMs,proto3,oneof" json:"last_backup_ms,omitempty"`
 	// The zone that the node has recorded. Empty if it has none.
 	Zone string `protobuf:"bytes,15,opt,name=zone,proto3" json:"zone,omitempty"`
-	// Absent from older nodes, and from nodes that have not joined a cluster yet.
+	// Absent from nodes that have not joined a cluster yet.
 	FeatureLevel *FeatureLevelStatus `protobuf:"bytes,16,opt,name=feature_level,json=featureLevel,proto3" json:"feature_level,omitempty"`
 	// The number of the worker that serves this connection. Absent if the node is a single process. The other fields
 	// describe the whole node.
 	Worker *uint32 `protobuf:"varint,17,opt,name=worker,proto3,oneof" json:"worker,omitempty"`
 	// By ascending number. Empty if the node is a single process.
 	Workers []*WorkerStatus `protobuf:"bytes,18,rep,name=workers,proto3" json:"workers,omitempty"`
-	// For each worker that is running, or for the single process. Empty from older nodes.
+	// For each worker that is running, or for the single process.
 	VotingShards []*VotingShards `protobuf:"bytes,19,rep,name=voting_shards,json=votingShards,proto3" json:"voting_shards,omitempty"`
 	// The members to which the node, or one of its ready workers, has no working peer link at this moment. They include
-	// those that are down. Empty from older nodes.
+	// those that are down.
 	UnlinkedMembers []string `protobuf:"bytes,20,rep,name=unlinked_members,json=unlinkedMembers,proto3" json:"unlinked_members,omitempty"`
-	// Encryption at rest. Absent from older nodes.
+	// Encryption at rest.
 	Encryption *EncryptionStatus `protobuf:"bytes,21,opt,name=encryption,proto3" json:"encryption,omitempty"`
-	// The result of check_restart. Absent from older nodes, and from nodes that another program embeds.
+	// The result of check_restart. Absent from nodes that another program embeds.
 	Restart *RestartStatus `protobuf:"bytes,22,opt,name=restart,proto3" json:"restart,omitempty"`
-	// Up to a few seconds old. Absent from older nodes, and if the cluster has always had several Raft groups.
+	// Up to a few seconds old. Absent if the cluster has always had several Raft groups.
 	Split *SplitStatus `protobuf:"bytes,23,opt,name=split,proto3" json:"split,omitempty"`
-	// Up to a few seconds old. Absent from older nodes, and while the node starts.
+	// Up to a few seconds old. Absent while the node starts.
 	Replication   *ReplicationStatus `protobuf:"bytes,24,opt,name=replication,proto3" json:"replication,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -786,7 +786,7 @@ type OldEncryptionKey struct {
 	Released bool `protobuf:"varint,2,opt,name=released,proto3" json:"released,omitempty"`
 	// The nodes whose data directories need it.
 	NeededBy []string `protobuf:"bytes,3,rep,name=needed_by,json=neededBy,proto3" json:"needed_by,omitempty"`
-	// The nodes that might need it: they or one of their workers are down, silent or run an older release.
+	// The nodes that might need it: they or one of their workers are down or silent.
 	Unknown       []string `protobuf:"bytes,4,rep,name=unknown,proto3" json:"unknown,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1195,7 +1195,7 @@ type StorageStatus struct {
 	LevelTables     []uint32  `protobuf:"varint,4,rep,packed,name=level_tables,json=levelTables,proto3" json:"level_tables,omitempty"`
 	LevelBytes      []float64 `protobuf:"fixed64,5,rep,packed,name=level_bytes,json=levelBytes,proto3" json:"level_bytes,omitempty"`
 	BlockCacheBytes uint64    `protobuf:"varint,6,opt,name=block_cache_bytes,json=blockCacheBytes,proto3" json:"block_cache_bytes,omitempty"`
-	// Number of tables with a key file, from which scans read keys. Older nodes do not set it.
+	// Number of tables with a key file, from which scans read keys.
 	KeyFiles *uint32 `protobuf:"varint,7,opt,name=key_files,json=keyFiles,proto3,oneof" json:"key_files,omitempty"`
 	// Disk space of the key files, in addition to table_bytes.
 	KeyFileBytes uint64 `protobuf:"varint,8,opt,name=key_file_bytes,json=keyFileBytes,proto3" json:"key_file_bytes,omitempty"`
@@ -1694,7 +1694,7 @@ type CheckPlan struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The groups that will be checked, in order.
 	Groups []uint32 `protobuf:"varint,1,rep,packed,name=groups,proto3" json:"groups,omitempty"`
-	// The number of data groups in the cluster. After a split, the same IDs name other groups. 0 from older nodes.
+	// The number of data groups in the cluster. After a split, the same IDs name other groups.
 	GroupCount    uint32 `protobuf:"varint,2,opt,name=group_count,json=groupCount,proto3" json:"group_count,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

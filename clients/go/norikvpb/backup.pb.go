@@ -734,7 +734,7 @@ type SurveyNodeResponse struct {
 	MetaVoters []string `protobuf:"bytes,7,rep,name=meta_voters,json=metaVoters,proto3" json:"meta_voters,omitempty"`
 	// The highest p99 latency of the member's gets, puts and scans in the last seconds. 0 if it served none.
 	ClientP99Ms float64 `protobuf:"fixed64,8,opt,name=client_p99_ms,json=clientP99Ms,proto3" json:"client_p99_ms,omitempty"`
-	// Whether the member encrypts its data directory. False from older nodes.
+	// Whether the member encrypts its data directory.
 	IsEncrypted   bool `protobuf:"varint,9,opt,name=is_encrypted,json=isEncrypted,proto3" json:"is_encrypted,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1132,7 +1132,7 @@ type ReadLogsRequest struct {
 	Session string                   `protobuf:"bytes,2,opt,name=session,proto3" json:"session,omitempty"`
 	Ranges  []*ReadLogsRequest_Range `protobuf:"bytes,3,rep,name=ranges,proto3" json:"ranges,omitempty"`
 	// About this much entry data is returned, and at least one entry, so a response can reach 8 MiB. Values above 4 MiB
-	// count as 4 MiB. On older nodes that limit is 1 MiB.
+	// count as 4 MiB.
 	BytesMax      uint32 `protobuf:"varint,4,opt,name=bytes_max,json=bytesMax,proto3" json:"bytes_max,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1249,7 +1249,7 @@ type ReadSnapshotRequest struct {
 	// As returned by HoldReplicas.
 	Position *LogPosition `protobuf:"bytes,4,opt,name=position,proto3" json:"position,omitempty"`
 	Offset   uint64       `protobuf:"varint,5,opt,name=offset,proto3" json:"offset,omitempty"`
-	// Values above 4 MiB count as 4 MiB. On older nodes that limit is 1 MiB.
+	// Values above 4 MiB count as 4 MiB.
 	BytesMax      uint32 `protobuf:"varint,6,opt,name=bytes_max,json=bytesMax,proto3" json:"bytes_max,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

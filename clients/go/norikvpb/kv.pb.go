@@ -742,7 +742,7 @@ type GetResponse struct {
 	Found   bool     `protobuf:"varint,1,opt,name=found,proto3" json:"found,omitempty"`
 	Value   []byte   `protobuf:"bytes,2,opt,name=value,proto3" json:"value,omitempty"`
 	Version *Version `protobuf:"bytes,3,opt,name=version,proto3" json:"version,omitempty"`
-	// When the key expires, in Unix milliseconds of cluster time. 0 means never, or that an older node has read the key.
+	// When the key expires, in Unix milliseconds of cluster time. 0 means never.
 	ExpiresAtMs   uint64 `protobuf:"varint,4,opt,name=expires_at_ms,json=expiresAtMs,proto3" json:"expires_at_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -943,21 +943,20 @@ type ScanRequest struct {
 	Token []byte `protobuf:"bytes,9,opt,name=token,proto3" json:"token,omitempty"`
 	// See GetRequest.
 	MaxStalenessMs uint32 `protobuf:"varint,10,opt,name=max_staleness_ms,json=maxStalenessMs,proto3" json:"max_staleness_ms,omitempty"`
-	// Requests `expires_at_ms` in each entry. The call fails with UNIMPLEMENTED if it needs keys from an older node.
+	// Requests `expires_at_ms` in each entry.
 	WithExpiry bool `protobuf:"varint,11,opt,name=with_expiry,json=withExpiry,proto3" json:"with_expiry,omitempty"`
-	// Requests entries without `value` and `version`, so that the node reads no values. An older node sends them anyway.
+	// Requests entries without `value` and `version`, so that the node reads no values.
 	KeysOnly bool `protobuf:"varint,12,opt,name=keys_only,json=keysOnly,proto3" json:"keys_only,omitempty"`
 	// Requests the page's `count` instead of its entries. With a `limit` of 0, the page has as many keys as the node
-	// counts in a page's time. An older node sends entries, so add up `count` and the number of entries over all pages.
+	// counts in a page's time.
 	CountOnly bool `protobuf:"varint,13,opt,name=count_only,json=countOnly,proto3" json:"count_only,omitempty"`
 	// The caller will delete these keys. The call fails with PERMISSION_DENIED unless it may write the whole range, so
-	// that a prefix delete is denied before it deletes anything. An older node ignores this field.
+	// that a prefix delete is denied before it deletes anything.
 	ForDelete bool `protobuf:"varint,14,opt,name=for_delete,json=forDelete,proto3" json:"for_delete,omitempty"`
 	// Reads in this view. Any node serves the page, without NOT_LEADER. CONSISTENCY_STALE_OK is not allowed. A node of
 	// version 0.3 refuses `with_expiry` in a transaction view with INVALID_ARGUMENT.
 	View []byte `protobuf:"bytes,15,opt,name=view,proto3" json:"view,omitempty"`
 	// For a first page without `view`: opens an implicit snapshot of `prefix` (see TxnRequest), and reads the page in it.
-	// An older node ignores this field. Its page has no `covered`, and belongs to no snapshot.
 	OpenSnapshot  bool `protobuf:"varint,16,opt,name=open_snapshot,json=openSnapshot,proto3" json:"open_snapshot,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1110,8 +1109,7 @@ type ScanEntry struct {
 	Key     []byte                 `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
 	Value   []byte                 `protobuf:"bytes,2,opt,name=value,proto3" json:"value,omitempty"`
 	Version *Version               `protobuf:"bytes,3,opt,name=version,proto3" json:"version,omitempty"`
-	// When the key expires, in Unix milliseconds of cluster time. 0 means never. Present only with `with_expiry`. An
-	// older node ignores that field, so a caller must treat an absent expiry as unknown.
+	// When the key expires, in Unix milliseconds of cluster time. 0 means never. Present only with `with_expiry`.
 	ExpiresAtMs   *uint64 `protobuf:"varint,4,opt,name=expires_at_ms,json=expiresAtMs,proto3,oneof" json:"expires_at_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1267,7 +1265,7 @@ type TxnRequest struct {
 	// See PutRequest. Ignored in an OperationFrame, which has columns for it.
 	Identity *WriteIdentity `protobuf:"bytes,4,opt,name=identity,proto3" json:"identity,omitempty"`
 	// Makes the transaction wait for its turn at a lock. It must consist of a check that a key is absent, and a put of
-	// that key with a TTL. An older node, or a cluster below feature level 8, ignores this field.
+	// that key with a TTL. A cluster of 0.7.0 that is held below feature level 8 ignores this field.
 	Lock *LockWait `protobuf:"bytes,5,opt,name=lock,proto3" json:"lock,omitempty"`
 	// With only `reads`: gets the keys in this view. That locks nothing, and any node serves it, without NOT_LEADER.
 	// In a transaction view they return no expiry, which only a scan's range can protect. A snapshot allows nothing else,
@@ -1289,17 +1287,16 @@ type TxnRequest struct {
 	// competing transactions take turns. With a whole hash tag in it, opening needs only the leader of that tag.
 	ScanPrefix []byte `protobuf:"bytes,10,opt,name=scan_prefix,json=scanPrefix,proto3" json:"scan_prefix,omitempty"`
 	// With `open_view` of a snapshot: it serves one scan or count, whose caller may leave without closing it. At the
-	// limit of open snapshots, an idle one of these is ended to make room. An older node ignores this field.
+	// limit of open snapshots, an idle one of these is ended to make room.
 	Implicit bool `protobuf:"varint,11,opt,name=implicit,proto3" json:"implicit,omitempty"`
 	// With `open_view` of a transaction: which run of its function this is, from 1. 0: the caller does not say. This
-	// field and the next are hints, by which the node queues conflicting runs. An older node ignores them.
+	// field and the next are hints, by which the node queues conflicting runs.
 	Run uint32 `protobuf:"varint,12,opt,name=run,proto3" json:"run,omitempty"`
 	// The key, or the prefix or else the start of the range, on which the previous run has conflicted. In a first run:
 	// that of the client's latest conflict, if it had one in the last 2 seconds.
 	Contended []byte `protobuf:"bytes,13,opt,name=contended,proto3" json:"contended,omitempty"`
 	// With `open_view` of a snapshot: it has only the keys with this prefix, and a read beyond them fails with
-	// INVALID_ARGUMENT. If the prefix contains a whole hash tag, opening needs only the Raft group of that tag. An older
-	// node ignores this field, and opens a snapshot of all keys.
+	// INVALID_ARGUMENT. If the prefix contains a whole hash tag, opening needs only the Raft group of that tag.
 	SnapshotPrefix []byte `protobuf:"bytes,15,opt,name=snapshot_prefix,json=snapshotPrefix,proto3" json:"snapshot_prefix,omitempty"`
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
@@ -1671,8 +1668,7 @@ type TxnResponse struct {
 	Reads []*GetResponse `protobuf:"bytes,2,rep,name=reads,proto3" json:"reads,omitempty"`
 	// One per write, in the order of the request.
 	Writes []*TxnWriteResult `protobuf:"bytes,3,rep,name=writes,proto3" json:"writes,omitempty"`
-	// The view that `open_view` has opened. If it is empty, an older node has ignored that field, and the caller must
-	// fail with UNIMPLEMENTED.
+	// The view that `open_view` has opened.
 	View          []byte `protobuf:"bytes,4,opt,name=view,proto3" json:"view,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1900,7 +1896,7 @@ type WatchRequest struct {
 	Cursor string `protobuf:"bytes,4,opt,name=cursor,proto3" json:"cursor,omitempty"`
 	// The longest time between two responses: from 200 to 60,000. 0 means the default of 5,000.
 	ProgressIntervalMs uint32 `protobuf:"varint,5,opt,name=progress_interval_ms,json=progressIntervalMs,proto3" json:"progress_interval_ms,omitempty"`
-	// Also sends a change when a key expires. An older node ignores this field: see `WatchResponse.expiries`.
+	// Also sends a change when a key expires.
 	Expiries      bool `protobuf:"varint,6,opt,name=expiries,proto3" json:"expiries,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1995,15 +1991,15 @@ type WatchResponse struct {
 	// The position after these changes. Empty until the initial state is complete.
 	Cursor string `protobuf:"bytes,7,opt,name=cursor,proto3" json:"cursor,omitempty"`
 	// When the node made this response, the stream had delivered every change that was acknowledged before it was opened,
-	// or more than 2 seconds earlier (about 2.5 if a leader has no lease or is older). All watched Raft groups were
-	// reachable, no backlog was known behind these changes, and requested expiries were not reported late. It can turn
-	// false and true again on a healthy stream.
+	// or more than 2 seconds earlier (about 2.5 if a leader has no lease). All watched Raft groups were reachable, no
+	// backlog was known behind these changes, and requested expiries were not reported late. It can turn false and true
+	// again on a healthy stream.
 	Synced bool `protobuf:"varint,8,opt,name=synced,proto3" json:"synced,omitempty"`
 	// The initial state starts with this response. The caller must discard what it has received before.
 	Reset_ bool `protobuf:"varint,9,opt,name=reset,proto3" json:"reset,omitempty"`
 	// The number of watched Raft groups whose changes are delayed because they have no reachable leader.
 	UnreachableGroups uint32 `protobuf:"varint,10,opt,name=unreachable_groups,json=unreachableGroups,proto3" json:"unreachable_groups,omitempty"`
-	// Set in every response of a stream that sends expiries. If they were requested and it is not, the node is too old.
+	// Set in every response of a stream that sends expiries.
 	Expiries bool `protobuf:"varint,11,opt,name=expiries,proto3" json:"expiries,omitempty"`
 	// The node cannot reach a majority of the nodes, so another may serve the watch better. Each change causes a response.
 	NoQuorum      bool `protobuf:"varint,12,opt,name=no_quorum,json=noQuorum,proto3" json:"no_quorum,omitempty"`

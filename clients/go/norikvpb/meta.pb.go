@@ -324,7 +324,7 @@ type NodeView struct {
 	Leaving bool `protobuf:"varint,5,opt,name=leaving,proto3" json:"leaving,omitempty"`
 	// The node's failure domain. Empty if it has none.
 	Zone string `protobuf:"bytes,6,opt,name=zone,proto3" json:"zone,omitempty"`
-	// The node votes in the meta group. Older nodes report no voters.
+	// The node votes in the meta group.
 	MetaVoter     bool `protobuf:"varint,7,opt,name=meta_voter,json=metaVoter,proto3" json:"meta_voter,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -92,7 +92,7 @@ const (
 	ErrorCode_ERROR_CODE_VERSION_MISMATCH ErrorCode = 2
 	// The if_absent condition failed. `current` is the key's version.
 	ErrorCode_ERROR_CODE_ALREADY_EXISTS ErrorCode = 3
-	// An atomic batch spans several shards. So does a transaction, on a node below feature level 10.
+	// An atomic batch spans several shards.
 	ErrorCode_ERROR_CODE_CROSS_SHARD ErrorCode = 4
 	// This node is not the leader of the key's Raft group. `leader_id` and `leader_address` name the leader, if known.
 	ErrorCode_ERROR_CODE_NOT_LEADER ErrorCode = 5

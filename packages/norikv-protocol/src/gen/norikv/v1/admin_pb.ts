@@ -99,7 +99,7 @@ export type StatusResponse = Message<"norikv.v1.StatusResponse"> & {
   problems: Problem[];
 
   /**
-   * The number of Raft groups that the shards are divided among. 0 from older nodes.
+   * The number of Raft groups that the shards are divided among.
    *
    * @generated from field: uint32 group_count = 12;
    */
@@ -127,7 +127,7 @@ export type StatusResponse = Message<"norikv.v1.StatusResponse"> & {
   zone: string;
 
   /**
-   * Absent from older nodes, and from nodes that have not joined a cluster yet.
+   * Absent from nodes that have not joined a cluster yet.
    *
    * @generated from field: norikv.v1.FeatureLevelStatus feature_level = 16;
    */
@@ -149,7 +149,7 @@ export type StatusResponse = Message<"norikv.v1.StatusResponse"> & {
   workers: WorkerStatus[];
 
   /**
-   * For each worker that is running, or for the single process. Empty from older nodes.
+   * For each worker that is running, or for the single process.
    *
    * @generated from field: repeated norikv.v1.VotingShards voting_shards = 19;
    */
@@ -157,35 +157,35 @@ export type StatusResponse = Message<"norikv.v1.StatusResponse"> & {
 
   /**
    * The members to which the node, or one of its ready workers, has no working peer link at this moment. They include
-   * those that are down. Empty from older nodes.
+   * those that are down.
    *
    * @generated from field: repeated string unlinked_members = 20;
    */
   unlinkedMembers: string[];
 
   /**
-   * Encryption at rest. Absent from older nodes.
+   * Encryption at rest.
    *
    * @generated from field: norikv.v1.EncryptionStatus encryption = 21;
    */
   encryption?: EncryptionStatus | undefined;
 
   /**
-   * The result of check_restart. Absent from older nodes, and from nodes that another program embeds.
+   * The result of check_restart. Absent from nodes that another program embeds.
    *
    * @generated from field: norikv.v1.RestartStatus restart = 22;
    */
   restart?: RestartStatus | undefined;
 
   /**
-   * Up to a few seconds old. Absent from older nodes, and if the cluster has always had several Raft groups.
+   * Up to a few seconds old. Absent if the cluster has always had several Raft groups.
    *
    * @generated from field: norikv.v1.SplitStatus split = 23;
    */
   split?: SplitStatus | undefined;
 
   /**
-   * Up to a few seconds old. Absent from older nodes, and while the node starts.
+   * Up to a few seconds old. Absent while the node starts.
    *
    * @generated from field: norikv.v1.ReplicationStatus replication = 24;
    */
@@ -340,7 +340,7 @@ export type OldEncryptionKey = Message<"norikv.v1.OldEncryptionKey"> & {
   neededBy: string[];
 
   /**
-   * The nodes that might need it: they or one of their workers are down, silent or run an older release.
+   * The nodes that might need it: they or one of their workers are down or silent.
    *
    * @generated from field: repeated string unknown = 4;
    */
@@ -581,7 +581,7 @@ export type StorageStatus = Message<"norikv.v1.StorageStatus"> & {
   blockCacheBytes: bigint;
 
   /**
-   * Number of tables with a key file, from which scans read keys. Older nodes do not set it.
+   * Number of tables with a key file, from which scans read keys.
    *
    * @generated from field: optional uint32 key_files = 7;
    */
@@ -787,7 +787,7 @@ export type CheckPlan = Message<"norikv.v1.CheckPlan"> & {
   groups: number[];
 
   /**
-   * The number of data groups in the cluster. After a split, the same IDs name other groups. 0 from older nodes.
+   * The number of data groups in the cluster. After a split, the same IDs name other groups.
    *
    * @generated from field: uint32 group_count = 2;
    */

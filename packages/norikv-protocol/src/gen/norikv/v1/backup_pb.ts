@@ -384,7 +384,7 @@ export type SurveyNodeResponse = Message<"norikv.v1.SurveyNodeResponse"> & {
   clientP99Ms: number;
 
   /**
-   * Whether the member encrypts its data directory. False from older nodes.
+   * Whether the member encrypts its data directory.
    *
    * @generated from field: bool is_encrypted = 9;
    */
@@ -800,7 +800,7 @@ export type ReadLogsRequest = Message<"norikv.v1.ReadLogsRequest"> & {
 
   /**
    * About this much entry data is returned, and at least one entry, so a response can reach 8 MiB. Values above 4 MiB
-   * count as 4 MiB. On older nodes that limit is 1 MiB.
+   * count as 4 MiB.
    *
    * @generated from field: uint32 bytes_max = 4;
    */
@@ -949,7 +949,7 @@ export type ReadSnapshotRequest = Message<"norikv.v1.ReadSnapshotRequest"> & {
   offset: bigint;
 
   /**
-   * Values above 4 MiB count as 4 MiB. On older nodes that limit is 1 MiB.
+   * Values above 4 MiB count as 4 MiB.
    *
    * @generated from field: uint32 bytes_max = 6;
    */
@@ -1318,7 +1318,7 @@ export const ReplicaRefusalSchema: GenEnum<ReplicaRefusal> = /*@__PURE__*/
  * Every method needs an admin, and is safe to retry. Only StartGroups and TakeCut need a quorum.
  *
  * The methods from SurveyNode on address one member. Any node relays them to that member, and fails with UNAVAILABLE if
- * the member is down, starting or of an older release.
+ * the member is down or starting.
  *
  * @generated from service norikv.v1.Backup
  */

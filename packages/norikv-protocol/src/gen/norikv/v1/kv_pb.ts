@@ -238,7 +238,7 @@ export type GetResponse = Message<"norikv.v1.GetResponse"> & {
   version?: Version | undefined;
 
   /**
-   * When the key expires, in Unix milliseconds of cluster time. 0 means never, or that an older node has read the key.
+   * When the key expires, in Unix milliseconds of cluster time. 0 means never.
    *
    * @generated from field: uint64 expires_at_ms = 4;
    */
@@ -381,14 +381,14 @@ export type ScanRequest = Message<"norikv.v1.ScanRequest"> & {
   maxStalenessMs: number;
 
   /**
-   * Requests `expires_at_ms` in each entry. The call fails with UNIMPLEMENTED if it needs keys from an older node.
+   * Requests `expires_at_ms` in each entry.
    *
    * @generated from field: bool with_expiry = 11;
    */
   withExpiry: boolean;
 
   /**
-   * Requests entries without `value` and `version`, so that the node reads no values. An older node sends them anyway.
+   * Requests entries without `value` and `version`, so that the node reads no values.
    *
    * @generated from field: bool keys_only = 12;
    */
@@ -396,7 +396,7 @@ export type ScanRequest = Message<"norikv.v1.ScanRequest"> & {
 
   /**
    * Requests the page's `count` instead of its entries. With a `limit` of 0, the page has as many keys as the node
-   * counts in a page's time. An older node sends entries, so add up `count` and the number of entries over all pages.
+   * counts in a page's time.
    *
    * @generated from field: bool count_only = 13;
    */
@@ -404,7 +404,7 @@ export type ScanRequest = Message<"norikv.v1.ScanRequest"> & {
 
   /**
    * The caller will delete these keys. The call fails with PERMISSION_DENIED unless it may write the whole range, so
-   * that a prefix delete is denied before it deletes anything. An older node ignores this field.
+   * that a prefix delete is denied before it deletes anything.
    *
    * @generated from field: bool for_delete = 14;
    */
@@ -420,7 +420,6 @@ export type ScanRequest = Message<"norikv.v1.ScanRequest"> & {
 
   /**
    * For a first page without `view`: opens an implicit snapshot of `prefix` (see TxnRequest), and reads the page in it.
-   * An older node ignores this field. Its page has no `covered`, and belongs to no snapshot.
    *
    * @generated from field: bool open_snapshot = 16;
    */
@@ -454,8 +453,7 @@ export type ScanEntry = Message<"norikv.v1.ScanEntry"> & {
   version?: Version | undefined;
 
   /**
-   * When the key expires, in Unix milliseconds of cluster time. 0 means never. Present only with `with_expiry`. An
-   * older node ignores that field, so a caller must treat an absent expiry as unknown.
+   * When the key expires, in Unix milliseconds of cluster time. 0 means never. Present only with `with_expiry`.
    *
    * @generated from field: optional uint64 expires_at_ms = 4;
    */
@@ -548,7 +546,7 @@ export type TxnRequest = Message<"norikv.v1.TxnRequest"> & {
 
   /**
    * Makes the transaction wait for its turn at a lock. It must consist of a check that a key is absent, and a put of
-   * that key with a TTL. An older node, or a cluster below feature level 8, ignores this field.
+   * that key with a TTL. A cluster of 0.7.0 that is held below feature level 8 ignores this field.
    *
    * @generated from field: norikv.v1.LockWait lock = 5;
    */
@@ -600,7 +598,7 @@ export type TxnRequest = Message<"norikv.v1.TxnRequest"> & {
 
   /**
    * With `open_view` of a snapshot: it serves one scan or count, whose caller may leave without closing it. At the
-   * limit of open snapshots, an idle one of these is ended to make room. An older node ignores this field.
+   * limit of open snapshots, an idle one of these is ended to make room.
    *
    * @generated from field: bool implicit = 11;
    */
@@ -608,7 +606,7 @@ export type TxnRequest = Message<"norikv.v1.TxnRequest"> & {
 
   /**
    * With `open_view` of a transaction: which run of its function this is, from 1. 0: the caller does not say. This
-   * field and the next are hints, by which the node queues conflicting runs. An older node ignores them.
+   * field and the next are hints, by which the node queues conflicting runs.
    *
    * @generated from field: uint32 run = 12;
    */
@@ -624,8 +622,7 @@ export type TxnRequest = Message<"norikv.v1.TxnRequest"> & {
 
   /**
    * With `open_view` of a snapshot: it has only the keys with this prefix, and a read beyond them fails with
-   * INVALID_ARGUMENT. If the prefix contains a whole hash tag, opening needs only the Raft group of that tag. An older
-   * node ignores this field, and opens a snapshot of all keys.
+   * INVALID_ARGUMENT. If the prefix contains a whole hash tag, opening needs only the Raft group of that tag.
    *
    * @generated from field: bytes snapshot_prefix = 15;
    */
@@ -871,8 +868,7 @@ export type TxnResponse = Message<"norikv.v1.TxnResponse"> & {
   writes: TxnWriteResult[];
 
   /**
-   * The view that `open_view` has opened. If it is empty, an older node has ignored that field, and the caller must
-   * fail with UNIMPLEMENTED.
+   * The view that `open_view` has opened.
    *
    * @generated from field: bytes view = 4;
    */
@@ -1055,7 +1051,7 @@ export type WatchRequest = Message<"norikv.v1.WatchRequest"> & {
   progressIntervalMs: number;
 
   /**
-   * Also sends a change when a key expires. An older node ignores this field: see `WatchResponse.expiries`.
+   * Also sends a change when a key expires.
    *
    * @generated from field: bool expiries = 6;
    */
@@ -1123,9 +1119,9 @@ export type WatchResponse = Message<"norikv.v1.WatchResponse"> & {
 
   /**
    * When the node made this response, the stream had delivered every change that was acknowledged before it was opened,
-   * or more than 2 seconds earlier (about 2.5 if a leader has no lease or is older). All watched Raft groups were
-   * reachable, no backlog was known behind these changes, and requested expiries were not reported late. It can turn
-   * false and true again on a healthy stream.
+   * or more than 2 seconds earlier (about 2.5 if a leader has no lease). All watched Raft groups were reachable, no
+   * backlog was known behind these changes, and requested expiries were not reported late. It can turn false and true
+   * again on a healthy stream.
    *
    * @generated from field: bool synced = 8;
    */
@@ -1146,7 +1142,7 @@ export type WatchResponse = Message<"norikv.v1.WatchResponse"> & {
   unreachableGroups: number;
 
   /**
-   * Set in every response of a stream that sends expiries. If they were requested and it is not, the node is too old.
+   * Set in every response of a stream that sends expiries.
    *
    * @generated from field: bool expiries = 11;
    */
@@ -1601,8 +1597,7 @@ export const Kv: GenService<{
     output: typeof ResultFrameSchema;
   },
   /**
-   * Opens a view, in which any number of scans and gets see one state. It fails with UNIMPLEMENTED while a node of the
-   * cluster is too old or holds the feature level, so no node can ignore a view that this call has returned.
+   * Opens a view, in which any number of scans and gets see one state.
    *
    * @generated from rpc norikv.v1.Kv.OpenView
    */

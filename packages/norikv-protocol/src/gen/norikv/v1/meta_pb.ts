@@ -186,7 +186,7 @@ export type NodeView = Message<"norikv.v1.NodeView"> & {
   zone: string;
 
   /**
-   * The node votes in the meta group. Older nodes report no voters.
+   * The node votes in the meta group.
    *
    * @generated from field: bool meta_voter = 7;
    */

@@ -221,7 +221,7 @@ export enum ErrorCode {
   ALREADY_EXISTS = 3,
 
   /**
-   * An atomic batch spans several shards. So does a transaction, on a node below feature level 10.
+   * An atomic batch spans several shards.
    *
    * @generated from enum value: ERROR_CODE_CROSS_SHARD = 4;
    */

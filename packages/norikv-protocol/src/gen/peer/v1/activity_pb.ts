@@ -59,8 +59,6 @@ export type SampleResponse = Message<"peer.v1.SampleResponse"> & {
   renewals: SampleResponse_Renewal[];
 
   /**
-   * Older nodes omit it.
-   *
    * @generated from field: repeated peer.v1.SampleResponse.Holding holdings = 6;
    */
   holdings: SampleResponse_Holding[];

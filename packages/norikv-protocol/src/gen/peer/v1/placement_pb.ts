@@ -123,7 +123,7 @@ export type ProbeRequest = Message<"peer.v1.ProbeRequest"> & {
   padding: Uint8Array;
 
   /**
-   * The response should have the same padding. An older node ignores this field.
+   * The response should have the same padding.
    *
    * @generated from field: bool echoes_padding = 6;
    */
@@ -164,7 +164,7 @@ export type ProbeResponse = Message<"peer.v1.ProbeResponse"> & {
   hostsMissing: number;
 
   /**
-   * The bytes that the callee has read from the sender's current bulk connection. Absent from an older node.
+   * The bytes that the callee has read from the sender's current bulk connection.
    *
    * @generated from field: optional double bulk_bytes = 3;
    */
@@ -241,7 +241,7 @@ export type ReachedNode = Message<"peer.v1.ReachedNode"> & {
   connectedMs: number;
 
   /**
-   * From this node's `ProbeResponse`. 0 for an older release.
+   * From this node's `ProbeResponse`.
    *
    * @generated from field: uint32 hosts_missing = 3;
    */

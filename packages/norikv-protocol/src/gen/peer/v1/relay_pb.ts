@@ -155,7 +155,7 @@ export const Relay: GenService<{
     output: typeof GetStandingResponseSchema;
   },
   /**
-   * Raises the cluster's feature level as a watch on the callee would.
+   * Does nothing. Only release 0.7.0 calls it, while its meta state lags.
    *
    * @generated from rpc peer.v1.Relay.EnableWatch
    */

@@ -74,8 +74,7 @@ export type SnapshotView = Message<"peer.v1.SnapshotView"> & {
   holderOfGroup: number[];
 
   /**
-   * Only keys with this prefix may be read. A view from Pin names its one holder for all groups, so that older members
-   * can pass its reads on.
+   * Only keys with this prefix may be read. A view from Pin names its one holder for all groups.
    *
    * @generated from field: bytes prefix = 5;
    */
@@ -294,8 +293,7 @@ export type SnapshotReleaseResponse = Message<"peer.v1.SnapshotReleaseResponse">
   unconfirmed: number[];
 
   /**
-   * How long after this request the next Hold should be sent. An older member leaves it out, and refuses a Hold for
-   * nine times the duration of the last one.
+   * How long after this request the next Hold should be sent.
    *
    * @generated from field: optional double rest_ms = 2;
    */
@@ -539,7 +537,7 @@ export const Snapshots: GenService<{
     output: typeof SnapshotViewSchema;
   },
   /**
-   * Asks the leader of the one group that has a prefix to pin it. An older member responds with UNIMPLEMENTED.
+   * Asks the leader of the one group that has a prefix to pin it.
    *
    * @generated from rpc peer.v1.Snapshots.Pin
    */

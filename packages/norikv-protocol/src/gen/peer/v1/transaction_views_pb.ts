@@ -22,7 +22,7 @@ export const file_peer_v1_transaction_views: GenFile = /*@__PURE__*/
 export type TransactionView = Message<"peer.v1.TransactionView"> & {
   /**
    * The first is that of the member which has opened the view. In a partial view it is the only one, and has only
-   * `member`. An older node therefore reports a conflict, instead of serving a read that it would not remember.
+   * `member`.
    *
    * @generated from field: repeated peer.v1.Baseline baselines = 1;
    */
@@ -43,14 +43,14 @@ export type TransactionView = Message<"peer.v1.TransactionView"> & {
   ticket: number;
 
   /**
-   * When it was opened, on the opening member's wall clock. Release 0.4.0 uses its monotonic clock.
+   * When it was opened, on the opening member's wall clock.
    *
    * @generated from field: double opened_ms = 4;
    */
   openedMs: number;
 
   /**
-   * If `queue` is the hash of a prefix: its length.
+   * Unused.
    *
    * @generated from field: uint32 prefix_bytes = 5;
    */
@@ -69,7 +69,7 @@ export type TransactionView = Message<"peer.v1.TransactionView"> & {
   firstBaselines: Baseline[];
 
   /**
-   * Only beside release 0.4.0, which announces no queues: the commit first calls GiveWay on the opening member.
+   * Unused.
    *
    * @generated from field: bool gives_way = 8;
    */

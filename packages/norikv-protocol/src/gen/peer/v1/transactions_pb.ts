@@ -73,14 +73,14 @@ export type PrepareRequest = Message<"peer.v1.PrepareRequest"> & {
   timeoutMs: number;
 
   /**
-   * The attempt has locked keys of other groups, so the prepare passes those that have not. Older nodes ignore it.
+   * The attempt has locked keys of other groups, so the prepare passes those that have not.
    *
    * @generated from field: bool holds_locks = 6;
    */
   holdsLocks: boolean;
 
   /**
-   * The user that the locks count against. Empty: none is known. Older nodes ignore it.
+   * The user that the locks count against. Empty: none is known.
    *
    * @generated from field: string holder = 7;
    */
@@ -132,7 +132,7 @@ export type PrepareResponse = Message<"peer.v1.PrepareResponse"> & {
   sizeBytes: number;
 
   /**
-   * If the bounds of an increment have rejected the part: when its key expires, or 0 for never. Older nodes omit it.
+   * If the bounds of an increment have rejected the part: when its key expires, or 0 for never.
    *
    * @generated from field: optional uint64 expires_at_ms = 6;
    */

@@ -11,12 +11,9 @@ const LASTS_MS = 6000;
 const RAFT_CODES = /^raft\.(role_changed|snapshot_)/;
 const MEMBERSHIP_CODES = /^(swim\.|node\.(ready|draining)$|NODE_|PEER_UNREACHABLE$|REPLICA_BEHIND$)/;
 
-// Older nodes send no code. Their events are recognized by the messages of those versions.
-export const isRaftEvent = ({ code, message }: MergedEvent): boolean =>
-  code === undefined ? /^(Leads|Got a copy|A copy)/.test(message) : RAFT_CODES.test(code);
+export const isRaftEvent = ({ code = '' }: MergedEvent): boolean => RAFT_CODES.test(code);
 
-export const isMembershipEvent = ({ code, message }: MergedEvent): boolean =>
-  code === undefined ? /^(Node |Is ready|Shuts down)/.test(message) : MEMBERSHIP_CODES.test(code);
+export const isMembershipEvent = ({ code = '' }: MergedEvent): boolean => MEMBERSHIP_CODES.test(code);
 
 export const EventList = ({
   model,

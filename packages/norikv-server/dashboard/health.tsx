@@ -17,7 +17,7 @@ const summaryOf = ({ problems, nodes }: ClusterReport): Summary => {
   if (problems.length > 0) return { mood: 'warn', text: 'Degraded' };
   // A problem is reported only after a few seconds. Show an unreachable node at once.
   if (silent !== undefined) return { mood: 'warn', text: `Node ${silent.nodeId} is unreachable` };
-  // Older nodes send no report, and count as ready.
+  // A node without a report counts as ready.
   return nodes.some(({ report }) => report?.ready === false)
     ? { mood: 'warn', text: 'Not all nodes are ready' }
     : { mood: 'good', text: 'Healthy' };

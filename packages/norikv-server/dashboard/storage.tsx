@@ -7,7 +7,7 @@ import { bytes, count, milliseconds, share } from './format.js';
 import { IntegrityRows } from './integrity.js';
 import type { Model } from './model.js';
 
-/** Null without lookups, and for an older node. */
+/** Null without lookups. */
 const hitRate = ({ cacheHits, cacheMisses }: Sample): number | null =>
   cacheHits + cacheMisses > 0 ? cacheHits / (cacheHits + cacheMisses) : null;
 

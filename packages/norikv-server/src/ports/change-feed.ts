@@ -24,7 +24,7 @@ export interface ChangeBatch {
   readonly synced: boolean;
   readonly reset: boolean;
   readonly unreachableGroups: number;
-  /** Confirms the query's `expiries`, which an older node would ignore. */
+  /** Confirms the query's `expiries`, which SDKs of 0.7.0 require. */
   readonly expiries?: boolean;
   /** This node cannot reach a majority of the nodes. */
   readonly noQuorum?: boolean;

@@ -166,3 +166,7 @@ describe('behind NAT', () => {
     expect(await refusalOf({ ...flags, ...change })).toContain(message);
   });
 });
+
+test('a hold below the base level is refused, and not raised to it', async () => {
+  await expect(load({ 'hold-feature-level': 13 })).rejects.toThrow(/needs feature level 14, .* Remove the setting/);
+});

@@ -126,7 +126,6 @@ interface CallFrame {
  * for that of the second. Therefore:
  * - The caller starts its call ids at a random number, and matches a response by id, node and method.
  * - The callee responds only to the process that sent the request, and only if no connection involved has ended since.
- *   This protects callers of older releases, whose ids start at 1 in every process.
  * - The caller fails a call as soon as a connection ends that its request or response may have used.
  *
  * An applicant (domain/cluster/incarnation.ts) may have the id of a member, but is not that member. It can only ask to

@@ -15,7 +15,7 @@ const INSTALL_MS = 2_000;
 const DOUBTFUL_ATTEMPTS = 2;
 const DOUBT_FACTOR = 4;
 const SMOOTHING_MS = 1_500;
-/** The limit of each leader stays above this share of the target, also while older leaders ignore it. */
+/** The limit of each leader stays above this share of the target. */
 const LIMIT_SHARE_MIN = 0.01;
 
 /** The growth at which a copy has used `share` of its reservation when its transfer ends. */

@@ -286,7 +286,7 @@ export class HeldCuts {
   ): Promise<Merged> {
     const pinned = this.#cuts.get(claim.cut)?.state;
     checkRangeIn(pinned?.prefix, page.range);
-    // A member of an older release asks for all groups if the scan has the hash tag only in its bounds.
+    // The pin of a hash tag has one group, whichever groups the request names.
     const own = pinned?.prefix === undefined ? groups : [...pinned.positions.keys()];
     return this.#unlessDamaged(claim, this.stateOf(claim, own).scan(own, page, others));
   }

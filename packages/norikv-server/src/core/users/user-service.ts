@@ -28,8 +28,7 @@ export interface UserBackend extends UserReplicaDependencies {
  * Reads and changes the cluster's users through this node. A change takes these steps:
  *
  * 1. Validate it, and refresh the local replica ({@link UserReplica}) if it lacks the expected revision.
- * 2. Try it on the local table. That answers a retry, and keeps refused changes out of the log: an older node could not
- *    read even a refused one, and the cluster would no longer admit it although there are no users.
+ * 2. Try it on the local table. That answers a retry, and keeps refused changes out of the log.
  * 3. Propose it to the meta group, where every replica applies it to its {@link UserTable}.
  *
  * The listeners start before the node has a cluster. Until {@link UserService.open} there are no users, every refresh

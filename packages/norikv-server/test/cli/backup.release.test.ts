@@ -106,7 +106,8 @@ test.each([
   [['list', dest, '--keep-days', '1'], '--keep-days is not an option of `norikv backup list`'],
   [['prune', dest, '--keep-days', 'x'], '--keep-days: "x" is not allowed'],
 ])('usage error %# creates nothing', async (args, message) => {
-  await expect(buildProgram().parseAsync(['backup', ...args, ...endpoints], { from: 'user' })).rejects.toThrow(message);
+  const words = ['backup', ...args, ...(['list', 'prune'].includes(args[0]!) ? [] : endpoints)];
+  await expect(buildProgram().parseAsync(words, { from: 'user' })).rejects.toThrow(message);
   expect(existsSync(dest)).toBe(false);
 });
 

@@ -48,7 +48,6 @@ export async function transferLeadership(
     else network.send(leader, 'control', encodeMessage(request));
     return undefined;
   };
-  const onTimeout = (): string =>
-    `${id ?? 'Another voter'} has not become the leader. It must be up and current, and a leader of 0.6.0 ignores the call.`;
+  const onTimeout = (): string => `${id ?? 'Another voter'} has not become the leader. It must be up and current.`;
   return waits.until(deadline, find, onTimeout);
 }

@@ -6,7 +6,7 @@ import { isBytes } from '../realms.js';
 import type { MemberChange, MemberTable } from './members.js';
 import { checkAddress, isId } from './options.js';
 
-/** Makes members compare their states at this entry. To 0.6.0 it is a change of no member, which has no effect. */
+/** Makes members compare their states at this entry. It is encoded as a change of no member. */
 export interface StateCheck {
   readonly type: 'leave';
   readonly replicaId: 0;
@@ -49,7 +49,7 @@ export interface ReplicaProgress {
   readonly lastTerm: number;
   /** Of the leader's snapshot that its machine is restoring; 0: none. */
   readonly restoringIndex: number;
-  /** Of its newest snapshot, if that holds a value; otherwise 0. */
+  /** Always 0, like the next two. Members of 0.7.0 require these fields. */
   readonly snapshotIndex: number;
   readonly snapshotVersion: number;
   readonly snapshotChecksum: number;
@@ -130,7 +130,7 @@ export interface Announcement {
   /** The newest one that it has applied or heard of. */
   readonly table: MemberTable;
   readonly progress: ReplicaProgress;
-  /** Absent from 0.6.0. */
+  /** Absent from a recovery in progress, which also has no log. */
   readonly machine?: MachineReport | undefined;
   /** Present while it belongs to no cluster, once it has read its machine. */
   readonly initial?: InitialState | undefined;

@@ -282,21 +282,16 @@ export class NodeDriver implements ProposerHost {
     const { group } = this;
     if (group === undefined || this.stopped !== undefined) return NO_PROGRESS;
     const { appliedIndex, commitIndex, history } = group;
-    const { latest } = this.directory.snapshots;
-    // Equal states may be streamed as different bytes.
-    const compared = latest?.meta.isStream ? undefined : latest;
     const commitTerm = history.termAt(commitIndex);
     return {
+      ...NO_PROGRESS,
       hasLeader: group.leader !== 0,
       appliedIndex,
       commitIndex: commitTerm === undefined ? 0 : commitIndex,
       commitTerm: commitTerm ?? 0,
       lastIndex: history.last.index,
       lastTerm: history.last.term,
-      snapshotIndex: compared?.meta.mark.index ?? 0,
       restoringIndex: this.runner.restoringIndex,
-      snapshotVersion: compared?.meta.machineVersion ?? 0,
-      snapshotChecksum: compared?.contentChecksum ?? 0,
     };
   }
 

@@ -1,33 +1,33 @@
-// This version beside a build of the first release with RaftNode.
+// This version beside builds of the last release, and of the one before.
 import { execFileSync } from 'node:child_process';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { Readable } from 'node:stream';
 import { fileURLToPath } from 'node:url';
 import { build } from 'esbuild';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { hasReleased } from '../../../../scripts/releases.mjs';
 import { lacking } from '../../../../test/support/prerequisites.js';
 import { RaftNode } from '../../src/node.js';
-import { Cluster, errorOf, using, withOwnDisk } from './cluster.js';
+import { Cluster, withOwnDisk } from './cluster.js';
 
-const RELEASE = '5df5dea6';
+const [RELEASE, OLDER] = ['41c0147a', '5df5dea6'];
 const PACKAGES = ['nori-raft', 'nori-wal', 'nori-io', 'nori-observe'];
 const ROOT = fileURLToPath(new URL('../../../../', import.meta.url));
 
-describe.skipIf(lacking(hasReleased(RELEASE), 'fetch the full git history'))(
-  'members of 0.6.0',
+describe.skipIf(lacking(hasReleased(OLDER), 'fetch the full git history'))(
+  'members of 0.7.0',
   { timeout: 120_000 },
   () => {
-    let dir = '';
+    let root = '';
+    let Older = RaftNode;
     let Released = RaftNode;
 
-    beforeAll(async () => {
-      dir = mkdtempSync(join(tmpdir(), 'nori-raft-released-'));
+    async function load(commit) {
+      const dir = mkdtempSync(join(root, commit));
       const archive = execFileSync(
         'git',
-        ['-C', ROOT, 'archive', RELEASE, ...PACKAGES.map((name) => `packages/${name}/src`)],
+        ['-C', ROOT, 'archive', commit, ...PACKAGES.map((name) => `packages/${name}/src`)],
         {
           maxBuffer: 2 ** 26,
         },
@@ -47,10 +47,16 @@ describe.skipIf(lacking(hasReleased(RELEASE), 'fetch the full git history'))(
         platform: 'node',
         logLevel: 'error',
       });
-      Released = (await import(outfile)).RaftNode;
+      return (await import(outfile)).RaftNode;
+    }
+
+    beforeAll(async () => {
+      root = mkdtempSync(join(tmpdir(), 'nori-raft-released-'));
+      Released = await load(RELEASE);
+      Older = await load(OLDER);
     }, 120_000);
 
-    afterAll(() => rmSync(dir, { recursive: true, force: true }));
+    afterAll(() => rmSync(root, { recursive: true, force: true }));
 
     async function formed(builds, options) {
       const cluster = new Cluster(builds.length, options);
@@ -101,22 +107,18 @@ describe.skipIf(lacking(hasReleased(RELEASE), 'fetch the full git history'))(
       expect([n1.node.isLeader, await n3.read()]).toEqual([true, n1.list]);
     });
 
-    test('count as version 0, and have their states compared', async () => {
-      const machine = using((host) => ({ applyVersion: 1, apply: () => host.list.push(host.id) }));
-      const [cluster, n1, n2] = await formed([Released, RaftNode], machine);
-      await n1.propose('x'.repeat(1000));
-      await cluster.until(() => [n1, n2].every(({ warnings }) => /different states/.test(warnings)));
-      expect(n2.node.status().clusterVersion).toBe(0);
-    });
-
-    test('refuse a snapshot of streamed values, instead of passing on its bytes', async () => {
-      const [, n1] = await formed(
-        [RaftNode],
-        using((host) => ({ snapshot: () => Readable.from(host.list) })),
-      );
-      await n1.propose({});
-      await n1.close();
-      expect(await errorOf(Object.assign(n1, { build: Released }).start())).toMatch(/^RAFT_UNSUPPORTED_FORMAT/);
+    test('of 0.6.0 are ignored with a warning, and upgrade by a full stop', async () => {
+      const [cluster, n1, n2, n3] = await formed([Older, Older, Older]);
+      await n1.propose('a');
+      await n3.close();
+      await Object.assign(n3, { build: RaftNode }).start();
+      await cluster.until(() => /n1 runs nori-raft 0.6.0.*upgrade them together/.test(n3.warnings));
+      await n1.propose('b');
+      await cluster.advance(5000);
+      expect(n3.list).not.toContain('b');
+      for (const host of [n1, n2]) await host.close();
+      for (const host of [n1, n2]) await Object.assign(host, { build: RaftNode }).start();
+      expect(await n3.read()).toEqual(['a', 'b']);
     });
   },
 );

@@ -107,7 +107,7 @@ export class MemberComparison {
 
   /** An announcement of a node of this cluster. */
   onReport(report: PeerReport): void {
-    const { id, process, incarnation, machine, progress } = report;
+    const { id, process, incarnation, machine } = report;
     let peer = this.#peers.get(id);
     if (peer?.process !== process) {
       if (peer !== undefined) this.#directory.holdLatest();
@@ -124,9 +124,8 @@ export class MemberComparison {
       };
       this.#peers.set(id, peer);
     }
-    const { snapshotIndex, snapshotVersion, snapshotChecksum } = progress;
-    this.#compareStates(peer, machine?.states ?? [[snapshotIndex, 0, snapshotVersion, snapshotChecksum]]);
     if (machine === undefined) return;
+    this.#compareStates(peer, machine.states);
     for (const [index, own] of this.#disputed) {
       const theirs = machine.disputed.find((dispute) => dispute[0] === index)?.[1] ?? 0;
       // A disputed command is harmless if the states after it are equal.

@@ -79,7 +79,7 @@ export function chooseSource(states: ReadonlyMap<string, InitialState>): { id: s
   if (named.length > 1) return { problem: `The nodes have different values of bootstrapFrom: ${named.join(', ')}.` };
   const [id] = named;
   if (id !== undefined) {
-    if (!states.has(id)) return { problem: `bootstrapFrom is ${id}, which is not among the peers, or runs 0.6.0.` };
+    if (!states.has(id)) return { problem: `bootstrapFrom is ${id}, which is not among the peers.` };
     if (backups.length === 0 || states.get(id)!.origin === 'backup') return { id };
     return { problem: `bootstrapFrom is ${id}, but ${backups[0]!.id} has restoreFrom. Remove one of the options.` };
   }

@@ -64,11 +64,8 @@ export function nextJoinStep(
 }
 
 function sourceOf(id: string, initial: InitialState, reports: readonly PeerReport[]): ReturnType<typeof chooseSource> {
-  const nodes = [{ id, initial, isOld: false }, ...reports.map((each) => ({ ...each, isOld: !each.machine }))];
-  nodes.sort((a, b) => (a.id < b.id ? -1 : 1));
-  // A node of 0.6.0 describes no state, and bootstraps if its ID is the first.
-  if (nodes[0]!.isOld) return nodes[0]!;
-  const reading = nodes.find((node) => !node.isOld && node.initial === undefined);
+  const nodes = [{ id, initial }, ...reports].sort((a, b) => (a.id < b.id ? -1 : 1));
+  const reading = nodes.find((node) => node.initial === undefined);
   if (reading !== undefined) return { problem: `Waiting for ${reading.id} to read its machine's state.` };
   return chooseSource(new Map(nodes.flatMap((node) => (node.initial ? [[node.id, node.initial] as const] : []))));
 }

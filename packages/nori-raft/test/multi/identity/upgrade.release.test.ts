@@ -1,14 +1,14 @@
-// This version beside a build of the last release without introductions.
+// This version beside a build of the last release.
 import { dirname, join } from 'node:path';
 import { expect, test } from 'vitest';
 import { lacking } from '../../../../../test/support/prerequisites.js';
 import { buildReleased, hasReleased } from '../../../../norikv-server/test/cluster/released-build.js';
 import { GuardedCluster } from './guarded-cluster.js';
 
-const RELEASE = '305757dd';
+const RELEASE = '41c0147a';
 
 test.skipIf(lacking(hasReleased(RELEASE), 'fetch the full git history'))(
-  'a group of 0.5.0 is upgraded, rolled back and upgraded again, and then refuses a wiped node',
+  'a group of 0.7.0 is upgraded, rolled back and upgraded again, and then refuses a wiped node',
   { timeout: 120_000 },
   async () => {
     const dir = dirname(await buildReleased(RELEASE));

@@ -168,9 +168,7 @@ const ALL = {
 
   'wal.Wal.append': (o) => log.append(new Uint8Array(100), o),
   'wal.Wal.appendBatch': (o) => log.appendBatch([new Uint8Array(100)], o),
-  ...rows('wal.Wal', 'follow dropSegmentsBefore truncateBefore truncateFrom truncateAfter', (name, o) =>
-    log[name](0, o),
-  ),
+  ...rows('wal.Wal', 'follow dropSegmentsBefore truncateFrom', (name, o) => log[name](0, o)),
   ...rows('wal.Wal', 'readFrom readBatches', (name, o) => log[name](0, o).next()),
 
   'sstable.BlockCache': (o) => new sstable.BlockCache({ bytesMax: 1, ...o }),

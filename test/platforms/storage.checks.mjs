@@ -62,7 +62,7 @@ check('a WAL keeps its tail while it recycles segments', async () => {
   for (let round = 1; round <= 6; round++) {
     const start = writer.end;
     for (let count = 0; count < 15; count++) await writer.append(Buffer.alloc(10_000, round));
-    await writer.truncateBefore(start);
+    await writer.dropSegmentsBefore(start);
   }
   await writer.close();
   const reader = await Wal.open({ dir: 'logs/wal' });

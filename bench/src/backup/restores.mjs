@@ -11,7 +11,7 @@ import { bytesBelow, runCommand } from './commands.mjs';
 
 const POLL_MS = 500;
 const DISK_SAMPLE_MS = 20;
-const SNAPSHOTS = { snapshots: 'raft_snapshots_installed_total' };
+const SNAPSHOTS = { snapshots: 'norikv_raft_snapshots_installed_total' };
 
 /** @typedef {{ repository: string, dir: string }} Place */
 

@@ -80,7 +80,7 @@ const thresholdRate = async (cluster, plan) => {
   for (let step = 0; step < 6; step++) {
     let load;
     const onMeasuring = () => {
-      load = sleep(1200).then(() => cluster.sumMetrics({ load: 'cluster_leader_load' }));
+      load = sleep(1200).then(() => cluster.sumMetrics({ load: 'norikv_cluster_leader_load' }));
     };
     await run(cluster, plan, { task: 'open', operation: 'get', perSecond, durationMs: 1400 }, { onMeasuring });
     perSecond *= Math.min(3, THRESHOLD / (await load).load);

@@ -14,7 +14,7 @@
 //
 // A segment is fully synced before the next one is created, so only the last can have a torn tail.
 //
-// - A segment that a later header skips was dropped by `truncateAfter`. It is ignored and removed.
+// - A segment that a later header skips was dropped by `truncateFrom`. It is ignored and removed.
 // - A segment with a successor needs a valid header that matches its neighbours, and valid records up to the end given
 //   in the successor's header.
 // - A last segment without a header holds nothing acknowledged. It is removed.
@@ -49,7 +49,7 @@ export interface Inspection {
   /** Uncompressed payload bytes of the records. */
   readonly bytes: number;
   readonly cut: RecoveryCut | undefined;
-  /** Files to remove: a last segment without a header, segments dropped by `truncateAfter`, and spares. */
+  /** Files to remove: a last segment without a header, segments dropped by `truncateFrom`, and spares. */
   readonly obsolete: readonly string[];
   /** True if the last segment file has no header. */
   readonly unwritten: boolean;
@@ -174,7 +174,7 @@ interface Headers {
   /** In ID order, without dropped segments. */
   readonly headers: SegmentHeader[];
   readonly unwritten: { readonly path: string; readonly bytes: number } | undefined;
-  /** Paths of segments dropped by `truncateAfter`. */
+  /** Paths of segments dropped by `truncateFrom`. */
   readonly dropped: string[];
 }
 

@@ -103,7 +103,7 @@ interface FoundSegment {
 /** A segment whose encryption header is unreadable or damaged beyond repair. None of its bytes can be read. */
 const UNDECRYPTABLE = { verdict: 'undecryptable', sizeBytes: 0 } as const;
 
-/** Lists the segments in order, without those dropped by `truncateAfter`. */
+/** Lists the segments in order, without those dropped by `truncateFrom`. */
 async function readSegments(fs: FileSystem, dir: string): Promise<FoundSegment[]> {
   const found: FoundSegment[] = [];
   for (const id of segmentIds(await fs.readdir(dir))) {

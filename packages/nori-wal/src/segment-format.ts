@@ -6,7 +6,7 @@
 //  16  8  segment id                 56  4  hints: bit 0 recycled
 //  24  8  base: position of byte 0   60  4  CRC32C of bytes 0 to 59
 //
-// Only `truncateAfter` writes version 2. It drops the segments between the previous ID and its own.
+// Only `truncateFrom` writes version 2. It drops the segments between the previous ID and its own.
 import { crc32c, readU32LE, readU64LE, writeU32LE, writeU64LE } from 'nori-io';
 import { WalError } from './wal-error.js';
 
@@ -14,7 +14,7 @@ import { WalError } from './wal-error.js';
 export const HEADER_BYTES = 64;
 /** Version of a segment that continues the one before it. */
 const VERSION_PLAIN = 1;
-/** Version of a segment created by `truncateAfter`, and the newest supported version. */
+/** Version of a segment created by `truncateFrom`, and the newest supported version. */
 const VERSION_CUT = 2;
 const HINT_RECYCLED = 1;
 
@@ -31,7 +31,7 @@ export interface SegmentHeader {
   /** Position at which the previous segment ended, or 0 in the first segment. */
   readonly previousEnd: number;
   readonly createdMs: number;
-  /** ID of the previous segment. Segments with IDs in between were dropped by `truncateAfter`. */
+  /** ID of the previous segment. Segments with IDs in between were dropped by `truncateFrom`. */
   readonly previousId: number;
   /** The file held another segment before, so arbitrary bytes may follow the last record. */
   readonly recycled: boolean;
@@ -60,7 +60,7 @@ export function spareName(id: number): string {
 
 export const isSpareName = (name: string): boolean => SPARE_NAME.test(name);
 
-/** True if `truncateAfter` created the segment, so that it does not continue from the previous end of the log. */
+/** True if `truncateFrom` created the segment, so that it does not continue from the previous end of the log. */
 export function beginsAtCut(header: SegmentHeader): boolean {
   return header.previousId !== header.id - 1 || header.base !== header.previousEnd;
 }

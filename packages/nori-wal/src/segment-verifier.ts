@@ -105,7 +105,7 @@ export class SegmentVerifier {
   }
 
   /**
-   * Verifies a segment whose successor's header gives its end. `cutThere` means that `truncateAfter` set that end,
+   * Verifies a segment whose successor's header gives its end. `cutThere` means that `truncateFrom` set that end,
    * which may then lie inside a batch.
    */
   async whole(endOffset: number, cutThere: boolean): Promise<void> {

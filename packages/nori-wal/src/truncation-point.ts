@@ -1,4 +1,4 @@
-// Resolves the position passed to `truncateAfter` to a segment and a file offset.
+// Resolves the position passed to `truncateFrom` to a segment and a file offset.
 import type { FileSystem } from 'nori-io';
 import { segmentSalt } from './record-format.js';
 import { RecordScanner } from './record-scanner.js';

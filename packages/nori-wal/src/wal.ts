@@ -253,19 +253,14 @@ export class Wal {
    * earlier records in the remaining segments stay readable.
    * @throws WalError `WAL_INVALID_POSITION`, `WAL_IO_FAILED` (retry), `WAL_CLOSED`
    */
-  dropSegmentsBefore(position: WalPosition, options?: TruncateOptions): Promise<void> {
+  dropSegmentsBefore(position: WalPosition, options: TruncateOptions = {}): Promise<void> {
+    if (this.#closing) return Promise.reject(closed());
+    if (!isPosition(position)) return Promise.reject(noPosition(position));
     // Such a position is another log's, and would drop records that no consumer has read.
-    if (!this.#closing && position > this.#store.end) {
+    if (position > this.#store.end) {
       const message = `Position ${position} is past the end of the log, ${this.#store.end}. Nothing was dropped`;
       return Promise.reject(new WalError('WAL_INVALID_POSITION', message));
     }
-    return this.truncateBefore(position, options);
-  }
-
-  /** The older name of {@link dropSegmentsBefore}. It also accepts a position past the end. */
-  truncateBefore(position: WalPosition, options: TruncateOptions = {}): Promise<void> {
-    if (this.#closing) return Promise.reject(closed());
-    if (!isPosition(position)) return Promise.reject(noPosition(position));
     const refusal = refusalOf('dropSegmentsBefore', options, DROP_NAMES);
     if (refusal !== undefined) return refusal;
     const { keepSpares = true } = options;
@@ -285,11 +280,6 @@ export class Wal {
     if (!isPosition(position)) return Promise.reject(noPosition(position));
     const cut = (): Promise<void> => this.#afterTruncations(() => this.#cutAt(position));
     return refusalOf('truncateFrom', extra, NO_NAMES) ?? this.#writer.exclusive(cut);
-  }
-
-  /** @deprecated Use {@link truncateFrom}, which does the same: it also drops the record at `position`. */
-  truncateAfter(...call: [position: WalPosition]): Promise<void> {
-    return this.truncateFrom(...call);
   }
 
   /**
@@ -387,7 +377,7 @@ export class Wal {
   }
 }
 
-/** Checked before any comparison: `null` would compare as 0, and `truncateAfter(null)` would drop everything. */
+/** Checked before any comparison: `null` would compare as 0, and `truncateFrom(null)` would drop everything. */
 const isPosition = (position: unknown): boolean => Number.isSafeInteger(position) && (position as number) >= 0;
 
 const noPosition = (position: unknown): WalError =>

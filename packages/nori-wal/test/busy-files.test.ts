@@ -10,7 +10,7 @@ async function withSpare() {
   const fs = new MemoryFileSystem({ platform: 'windows' });
   const wal = await openMemory(fs);
   await wal.append(bytes(LARGE));
-  await wal.truncateBefore(await wal.append(bytes(LARGE)));
+  await wal.dropSegmentsBefore(await wal.append(bytes(LARGE)));
   expect(wal.stats().spareBytes).toBeGreaterThan(0);
   return { fs, wal };
 }
@@ -22,7 +22,7 @@ test('a busy spare is passed over, and removed once it is free', async () => {
   const recovered = await openMemory(fs.crash({ next: () => 0 }));
   expect(await texts(recovered, recovered.start)).toEqual([LARGE, LARGE]);
   held.remove();
-  await wal.truncateBefore(wal.start);
+  await wal.dropSegmentsBefore(wal.start);
   expect((await fs.readdir(DIR)).filter((name) => name.endsWith('.spare'))).toEqual([]);
 });
 
@@ -38,12 +38,11 @@ test('a tail truncation whose file is busy drops nothing, and can be repeated', 
   await wal.append(bytes('a'));
   const position = await wal.append(bytes('b'));
   const held = hold(fs);
-  for (let i = 0; i < 2; i++)
-    await expect(wal.truncateAfter(position)).rejects.toMatchObject({ code: 'WAL_IO_FAILED' });
+  for (let i = 0; i < 2; i++) await expect(wal.truncateFrom(position)).rejects.toMatchObject({ code: 'WAL_IO_FAILED' });
   await wal.append(bytes('c'));
   expect(await texts(await openMemory(fs.kill()))).toEqual(['a', 'b', 'c']);
   held.remove();
-  await wal.truncateAfter(position);
+  await wal.truncateFrom(position);
   expect(await texts(wal)).toEqual(['a']);
 });
 
@@ -53,7 +52,7 @@ test('recovery fails while a dropped segment is busy, because it would later loo
   const position = await wal.append(bytes('a'));
   for (let i = 0; i < 2; i++) await wal.append(bytes(LARGE));
   fs.inject({ on: ['rename', 'unlink'], path: /2\.(wal|spare)$/, isBusy: true });
-  await wal.truncateAfter(position);
+  await wal.truncateFrom(position);
   const killed = fs.kill();
   hold(killed);
   await expect(openMemory(killed)).rejects.toMatchObject({ code: 'WAL_IO_FAILED' });

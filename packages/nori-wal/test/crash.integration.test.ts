@@ -1,5 +1,5 @@
 // The oracle: recovery yields a prefix of the issued records that includes everything acknowledged as durable and no
-// partial batch. `truncateAfter` divides a run into eras. A crash during it leaves the era before or the one after.
+// partial batch. `truncateFrom` divides a run into eras. A crash during it leaves the era before or the one after.
 //
 // A run captures disk images at many crash points. NORI_ROUNDS=n sets the number of runs.
 import { crc32c } from 'nori-io';
@@ -31,7 +31,7 @@ interface Era {
   readonly log: Issued[];
   /** How many of these are acknowledged as durable. */
   durable: number;
-  /** How many of these may have been dropped by `truncateBefore`. */
+  /** How many of these may have been dropped by `dropSegmentsBefore`. */
   start: number;
 }
 
@@ -182,7 +182,7 @@ async function run(seed: number, pairs: Set<string>): Promise<void> {
     const index = rng.chance(0.7) ? known[Math.max(0, known.length - 1 - rng.int(6))]! : rng.pick(known);
     before = era;
     era = { log: era.log.slice(0, index), durable: index, start: Math.min(index, era.start) };
-    const cutting = wal.truncateAfter(before.log[index]!.position!);
+    const cutting = wal.truncateFrom(before.log[index]!.position!);
     for (let more = rng.int(3); more > 0; more--) append();
     await cutting;
     before = undefined;
@@ -195,7 +195,7 @@ async function run(seed: number, pairs: Set<string>): Promise<void> {
     const position = await beginning;
     own.durable = Math.max(own.durable, end);
     own.start = Math.max(own.start, end);
-    const truncated = wal.truncateBefore(position, { keepSpares: rng.chance(0.5) });
+    const truncated = wal.dropSegmentsBefore(position, { keepSpares: rng.chance(0.5) });
     pending.push(truncated);
     if (rng.chance(0.5)) await truncated;
   };
@@ -210,7 +210,7 @@ async function run(seed: number, pairs: Set<string>): Promise<void> {
     if (rng.chance(0.15)) {
       era.start = era.durable;
       positionStart = era.log[era.durable - 1]?.position ?? positionStart;
-      const truncated = wal.truncateBefore(positionStart);
+      const truncated = wal.dropSegmentsBefore(positionStart);
       pending.push(truncated);
       if (rng.chance(0.5)) await truncated;
     }

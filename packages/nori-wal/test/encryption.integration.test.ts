@@ -37,7 +37,7 @@ test('preallocation and recycling reuse no key stream, and leave no torn tail', 
   expect(wal.stats().preallocatedBytes).toBeGreaterThan(0);
   expect((await readLog({ dir: DIR, fs, encryptionKeys: [A] })).cut).toBeUndefined();
   expect(await salvageLog({ dir: DIR, fs, encryptionKeys: [A] })).toMatchObject({ records: 8, problems: [] });
-  await wal.truncateBefore(wal.end);
+  await wal.dropSegmentsBefore(wal.end);
   expect(wal.stats().spareSegments).toBe(1);
   expect((await wal.bytesByKey())[idOf(A)]).toBe(Object.values(await contents(fs, DIR)).join('').length);
   for (const record of RECORDS) await wal.append(bytes(record));
@@ -60,7 +60,7 @@ test('copies of a closed log append different records', async () => {
 
 test.each([false, true])('after a partial write, queued records go to a new segment (spare: %s)', async (hasSpare) => {
   const { fs, wal } = await filled([A], { preallocateBytes: 0 });
-  if (hasSpare) await wal.truncateBefore(wal.end);
+  if (hasSpare) await wal.dropSegmentsBefore(wal.end);
   const before = await texts(wal);
   const later = ['small', 'large'.repeat(20_000), 'last'];
   let queued: Promise<unknown> | undefined;
@@ -115,7 +115,7 @@ test('on a full disk the log opens with its old key, which truncation then relea
   const again = await open(fs, [B, A]);
   expect(Object.keys(await again.bytesByKey())).toEqual([idOf(A)]);
   fs.capacityBytes = Number.POSITIVE_INFINITY;
-  await again.truncateBefore(await again.append(bytes('new')));
+  await again.dropSegmentsBefore(await again.append(bytes('new')));
   expect(Object.keys(await again.bytesByKey())).toEqual([idOf(B)]);
   await again.close();
 });
@@ -197,7 +197,7 @@ describe.each(KEY_CHANGES)('%s on a full disk', (_, before, after) => {
     free();
     let truncated: Promise<void> | undefined;
     fs.onOperation = () => {
-      truncated ??= Promise.resolve().then(() => wal.truncateBefore(wal.end, { keepSpares: false }));
+      truncated ??= Promise.resolve().then(() => wal.dropSegmentsBefore(wal.end, { keepSpares: false }));
     };
     await pass(2000);
     await truncated;

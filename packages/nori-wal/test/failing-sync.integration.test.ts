@@ -65,8 +65,8 @@ const run = async (seed: number): Promise<void> => {
     else if (call < 0.6) track(wal.append(data).then((position) => durable.set(position, i)));
     else if (call < 0.67) track(wal.appendBatch([data, data], { durability: rng.pick(['os', 'batch']) }));
     else if (call < 0.75) track(wal.sync());
-    else if (call < 0.8 && mayCut) track(wal.truncateAfter(wal.end));
-    else if (call < 0.86) track(wal.truncateBefore(wal.end / 2));
+    else if (call < 0.8 && mayCut) track(wal.truncateFrom(wal.end));
+    else if (call < 0.86) track(wal.dropSegmentsBefore(wal.end / 2));
     if (rng.chance(0.6)) await pause(rng);
   }
   track(wal.close());
@@ -94,7 +94,7 @@ test('a failed sync poisons the log and leaves no call pending', { timeout: 300_
   }
 });
 
-test('a waiting truncateAfter settles when a background sync fails, in any microtask', async () => {
+test('a waiting truncateFrom settles when a background sync fails, in any microtask', async () => {
   for (let microtasks = 0; microtasks < 40; microtasks++) {
     const fs = new MemoryFileSystem();
     const wal = await openMemory(fs, { syncBehindBytes: 1, preallocateBytes: 0 });
@@ -112,7 +112,7 @@ test('a waiting truncateAfter settles when a background sync fails, in any micro
       if (kind === 'write') void fail();
     };
     wal.append(new Uint8Array(10), { durability: 'os' }).catch(() => undefined);
-    await expect(wal.truncateAfter(wal.end)).rejects.toMatchObject({ code: 'WAL_POISONED' });
+    await expect(wal.truncateFrom(wal.end)).rejects.toMatchObject({ code: 'WAL_POISONED' });
     await wal.close();
   }
 });

@@ -316,12 +316,12 @@ test('a failed directory sync is retried before more segments are removed, so a 
   const positions: number[] = [];
   for (let index = 0; index < 4; index++) positions.push(await wal.append(new Uint8Array(4000)));
   fs.inject({ on: 'sync-dir' });
-  await expect(wal.truncateBefore(positions[1]!)).rejects.toMatchObject({ code: 'WAL_IO_FAILED' });
+  await expect(wal.dropSegmentsBefore(positions[1]!)).rejects.toMatchObject({ code: 'WAL_IO_FAILED' });
   const disks: MemoryFileSystem[] = [];
   fs.onOperation = ({ kind }) => {
     if (kind === 'sync-dir') for (let seed = 0; seed < 20; seed++) disks.push(fs.crash(new Rng(seed)));
   };
-  await wal.truncateBefore(positions[2]!);
+  await wal.dropSegmentsBefore(positions[2]!);
   fs.onOperation = undefined;
   expect(disks.length).toBe(40);
   for (const disk of disks) expect((await openMemory(disk)).recovery.records).toBeGreaterThan(1);
@@ -333,8 +333,8 @@ test('segments that cannot be removed are reported, and removed the next time', 
   const wal = await openMemory(fs);
   for (let index = 0; index < 4; index++) await wal.append(new Uint8Array(4000));
   fs.inject({ on: 'unlink' });
-  await expect(wal.truncateBefore(wal.end)).rejects.toMatchObject({ code: 'WAL_IO_FAILED' });
-  await wal.truncateBefore(wal.end);
+  await expect(wal.dropSegmentsBefore(wal.end)).rejects.toMatchObject({ code: 'WAL_IO_FAILED' });
+  await wal.dropSegmentsBefore(wal.end);
   expect(wal.stats().segments).toBe(1);
   await wal.close();
 });

@@ -154,11 +154,11 @@ test.each([[undefined], [[generateEncryptionKey()]]])(
   },
 );
 
-test('a stored position past the end drops nothing, except under the released name', async () => {
+test('a stored position past the end drops nothing', async () => {
   const { wal, positions } = await filled(9);
   await expect(wal.dropSegmentsBefore(wal.end + 1)).rejects.toMatchObject({ code: 'WAL_INVALID_POSITION' });
   expect(await take(wal.follow(positions[0]))).toBe('0');
-  await wal.truncateBefore(wal.end + 1);
+  await wal.dropSegmentsBefore(wal.end);
   expect(wal.start).toBeGreaterThan(positions[0]);
   await wal.dropSegmentsBefore(await wal.beginSegment());
 });

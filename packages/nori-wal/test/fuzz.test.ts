@@ -134,10 +134,10 @@ async function valid(): Promise<{ files: Map<string, Uint8Array>; expected: stri
   const wal = await openMemory(fs, { compression: 'lz4', spareSegmentsMax: 2 });
   const text = (index: number) => `record ${index} `.repeat(1 + (index % 40)) + Math.sin(index);
   for (let index = 0; index < 200; index++) await wal.append(bytes(text(index)));
-  await wal.truncateBefore(wal.end);
+  await wal.dropSegmentsBefore(wal.end);
   const positions: number[] = [];
   for (let index = 200; index < 240; index++) positions.push(await wal.append(bytes(text(index))));
-  await wal.truncateAfter(positions[20]!);
+  await wal.truncateFrom(positions[20]!);
   await wal.appendBatch([bytes('one'), bytes('two')]);
   for (let index = 0; index < 9; index++) await wal.append(new Uint8Array(600).fill(65 + index));
   const expected = await texts(wal);

@@ -75,9 +75,9 @@ const GOLDEN: readonly Golden[] = [
       for (const text of numbered(0, 3)) await wal.append(bytes(text));
       const batch = await wal.appendBatch(['batch 0', 'batch 1', 'batch 2'].map(bytes));
       for (const text of numbered(3, 20)) await wal.append(bytes(text));
-      await wal.truncateAfter(batch[1]!);
+      await wal.truncateFrom(batch[1]!);
       await wal.append(bytes('after the first cut'));
-      await wal.truncateAfter(await wal.append(bytes('dropped')));
+      await wal.truncateFrom(await wal.append(bytes('dropped')));
       await wal.append(bytes('after the second cut'));
       await wal.close();
     },
@@ -91,7 +91,7 @@ const GOLDEN: readonly Golden[] = [
     async write(fs) {
       const wal = await open(fs, { spareSegmentsMax: 2 });
       for (const text of numbered(0, 15)) await wal.append(bytes(text));
-      await wal.truncateBefore(wal.end);
+      await wal.dropSegmentsBefore(wal.end);
       for (const text of numbered(15, 22)) await wal.append(bytes(text));
     },
   },

@@ -126,7 +126,7 @@ describe('recycling', () => {
   async function withSpares(fs: MemoryFileSystem, spareSegmentsMax: number, meter = new RecordingMeter()) {
     const wal = await openMemory(fs, { spareSegmentsMax, meter });
     for (let index = 0; index < 30; index++) await wal.append(record(index));
-    await wal.truncateBefore(wal.end);
+    await wal.dropSegmentsBefore(wal.end);
     return wal;
   }
 
@@ -165,7 +165,7 @@ describe('recycling', () => {
     for (let index = 0; index < 7; index++) await wal.append(record(index));
     const reading = wal.readFrom(0);
     await reading.next();
-    await wal.truncateBefore(wal.end);
+    await wal.dropSegmentsBefore(wal.end);
     expect(await spares(fs)).toEqual(['000000000002.spare']);
     const read = await reading.next();
     expect(new TextDecoder().decode(read.value!.data)).toContain('record 1');
@@ -184,7 +184,7 @@ describe('recycling', () => {
       if (kind !== 'sync-dir' || held++ > 0) return undefined;
       return turns(20);
     };
-    await Promise.all([wal.truncateBefore(wal.end), ...[11, 12, 13, 14].map((index) => wal.append(record(index)))]);
+    await Promise.all([wal.dropSegmentsBefore(wal.end), ...[11, 12, 13, 14].map((index) => wal.append(record(index)))]);
     fs.onOperation = undefined;
     for (const disk of disks) await (await openMemory(disk)).close();
     expect(disks.length).toBeGreaterThan(5);
@@ -198,7 +198,7 @@ describe('recycling', () => {
     const room = wal.append(new Uint8Array(3000));
     await room;
     for (let index = 0; index < 2; index++) await wal.append(new Uint8Array(3000));
-    await wal.truncateBefore(wal.end);
+    await wal.dropSegmentsBefore(wal.end);
     await wal.append(new Uint8Array(9000));
     expect(wal.stats().spareSegments).toBe(0);
     await wal.close();

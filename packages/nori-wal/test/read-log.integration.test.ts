@@ -205,7 +205,7 @@ test(`with a concurrent writer, readLog returns a consistent point-in-time view 
         });
         positions.push(...(await Promise.all(group)));
         acknowledged = issued;
-        if (rng.chance(0.1)) await wal.truncateBefore(positions[Math.max(0, issued - rng.range(10, 60))]!);
+        if (rng.chance(0.1)) await wal.dropSegmentsBefore(positions[Math.max(0, issued - rng.range(10, 60))]!);
       }
       isWriting = false;
     };

@@ -1,4 +1,4 @@
-// Many readers concurrent with appends, rotation, truncateBefore and truncateAfter.
+// Many readers concurrent with appends, rotation, dropSegmentsBefore and truncateFrom.
 import { MemoryFileSystem } from 'nori-io/memory';
 import { Rng, seedFromEnv } from 'nori-testkit';
 import { payloadPosition, type Wal, WalError } from 'nori-wal';
@@ -78,12 +78,12 @@ describe('readers', () => {
           const from = rng.chance(0.3) ? 0 : rng.pick(model.records).position;
           readers.push(read(wal, from, model, rng.fork(), rng.chance(0.5)));
         }
-        if (rng.chance(0.1)) await wal.truncateBefore(rng.pick(model.records).position);
+        if (rng.chance(0.1)) await wal.dropSegmentsBefore(rng.pick(model.records).position);
         if (rng.chance(0.1)) {
           const at = model.records.length - 1 - rng.int(Math.min(60, model.records.length - 1));
           const { position } = model.records[at]!;
           if (position >= wal.start) {
-            await wal.truncateAfter(position);
+            await wal.truncateFrom(position);
             model.records.length = at;
           }
         }
@@ -105,7 +105,7 @@ describe('readers', () => {
     const before = wal.readFrom(0);
     for (let index = 0; index < 10; index++) await before.next();
     const batches = wal.readBatches(0);
-    await wal.truncateAfter(positions[50]!);
+    await wal.truncateFrom(positions[50]!);
     await wal.append(bytes('new'));
     await expect(beyond.next()).rejects.toMatchObject({ code: 'WAL_TRUNCATED' });
     for (let index = 10; index < 50; index++) {
@@ -171,7 +171,7 @@ describe('readSync', () => {
     };
     expect(wal.stats().segments).toBeGreaterThan(10);
     for (const i of [299, 0, 150, 1, 127, 128]) expect(read(i)).toEqual(parts[i]);
-    await wal.truncateBefore(positions[200]!);
+    await wal.dropSegmentsBefore(positions[200]!);
     // The file of a dropped segment is recycled.
     for (const part of parts) await wal.append(part);
     expect(() => read(0)).toThrow(expect.objectContaining({ code: 'WAL_TRUNCATED' }));

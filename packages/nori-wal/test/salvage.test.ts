@@ -106,11 +106,11 @@ test('reports a missing or truncated segment and reads the others', async () => 
   expect(shorter.names.at(-1)).toBe(all.at(-1));
 });
 
-test('skips records dropped by truncateAfter', async () => {
+test('skips records dropped by truncateFrom', async () => {
   const fs = await filled();
   const wal = await Wal.open({ dir: DIR, fs, segmentBytesMax: 4096 });
   const { positions } = await salvage(fs);
-  await wal.truncateAfter(positions[50]!);
+  await wal.truncateFrom(positions[50]!);
   await wal.append([bytes('new ')]);
   await wal.close();
   expect((await salvage(fs)).names).toEqual([...all.slice(0, 50), 'new']);

@@ -15,13 +15,13 @@ async function filled(fs = new MemoryFileSystem(), count = 300): Promise<{ wal: 
   return { wal, positions };
 }
 
-describe('truncateAfter', () => {
+describe('truncateFrom', () => {
   test('drops every record from a position on, across segments, and allows further appends', async () => {
     const fs = new MemoryFileSystem();
     const { wal, positions } = await filled(fs);
     const endBefore = wal.end;
     for (const kept of [250, 100, 99, 1, 0]) {
-      await wal.truncateAfter(positions[kept]!);
+      await wal.truncateFrom(positions[kept]!);
       expect(await texts(wal)).toEqual(sequence(kept));
       const added = await wal.append(bytes('new'));
       expect(added).toBeGreaterThan(endBefore);
@@ -32,7 +32,7 @@ describe('truncateAfter', () => {
       expect(again.recovery.cut).toBeUndefined();
       expect(await texts(again, positions[kept]!)).toEqual(['new']);
       await again.close();
-      await wal.truncateAfter(added);
+      await wal.truncateFrom(added);
     }
     await wal.close();
   });
@@ -41,17 +41,17 @@ describe('truncateAfter', () => {
     const { wal } = await filled();
     const nexts: number[] = [];
     for await (const { next } of wal.readFrom(0)) nexts.push(next);
-    await wal.truncateAfter(wal.end);
+    await wal.truncateFrom(wal.end);
     expect((await texts(wal)).length).toBe(303);
     for (const kept of [299, 150, 10]) {
-      await wal.truncateAfter(nexts[kept - 1]!);
+      await wal.truncateFrom(nexts[kept - 1]!);
       expect(await texts(wal)).toEqual(sequence(kept));
     }
-    await wal.truncateAfter(0);
+    await wal.truncateFrom(0);
     expect(await texts(wal)).toEqual([]);
     await wal.close();
     const empty = await openMemory();
-    await empty.truncateAfter(0);
+    await empty.truncateFrom(0);
     expect(empty.stats().segments).toBe(0);
     await empty.close();
   });
@@ -60,7 +60,7 @@ describe('truncateAfter', () => {
     const fs = new MemoryFileSystem();
     const wal = await openMemory(fs);
     const batch = await wal.appendBatch(sequence(5).map(bytes));
-    await wal.truncateAfter(batch[3]!);
+    await wal.truncateFrom(batch[3]!);
     await wal.append(bytes('new'));
     await wal.close();
     const again = await openMemory(fs);
@@ -72,9 +72,9 @@ describe('truncateAfter', () => {
   test('settles earlier appends first, and places later ones after the truncation', async () => {
     const { wal, positions } = await filled();
     const before = wal.append(bytes('dropped'), { durability: 'os' });
-    const cut = wal.truncateAfter(positions[10]!);
+    const cut = wal.truncateFrom(positions[10]!);
     const after = [wal.append(bytes('one'), { durability: 'os' }), wal.append(bytes('two'))];
-    const second = wal.truncateAfter(positions[5]!);
+    const second = wal.truncateFrom(positions[5]!);
     const last = wal.append(bytes('three'), { durability: 'sync' });
     const synced = wal.sync();
     const order: string[] = [];
@@ -98,34 +98,34 @@ describe('truncateAfter', () => {
   test('rejects positions that are not record starts or were dropped', async () => {
     const { wal, positions } = await filled();
     for (const wrong of [1, 5, positions[0]! - 1, positions[7]! + 1, wal.end + 1, -1, Number.NaN]) {
-      await expect(wal.truncateAfter(wrong)).rejects.toMatchObject({ code: 'WAL_INVALID_POSITION' });
+      await expect(wal.truncateFrom(wrong)).rejects.toMatchObject({ code: 'WAL_INVALID_POSITION' });
     }
-    await wal.truncateAfter(positions[7]!);
+    await wal.truncateFrom(positions[7]!);
     await wal.append(bytes('new'));
-    await expect(wal.truncateAfter(positions[8]!)).rejects.toMatchObject({ code: 'WAL_TRUNCATED' });
+    await expect(wal.truncateFrom(positions[8]!)).rejects.toMatchObject({ code: 'WAL_TRUNCATED' });
     await expect(texts(wal, positions[8]!)).rejects.toMatchObject({ code: 'WAL_TRUNCATED' });
     expect(await texts(wal)).toEqual([...sequence(7), 'new']);
     await wal.close();
-    await expect(wal.truncateAfter(0)).rejects.toMatchObject({ code: 'WAL_CLOSED' });
+    await expect(wal.truncateFrom(0)).rejects.toMatchObject({ code: 'WAL_CLOSED' });
   });
 
-  test('works concurrently with truncateBefore and removes the dropped files', async () => {
+  test('works concurrently with dropSegmentsBefore and removes the dropped files', async () => {
     const fs = new MemoryFileSystem();
     const meter = new RecordingMeter();
     const wal = await openMemory(fs, { meter });
     const positions: number[] = [];
     for (const text of sequence(500)) positions.push(await wal.append(bytes(text)));
     await Promise.all([
-      wal.truncateBefore(positions[200]!),
-      wal.truncateAfter(positions[400]!),
-      wal.truncateBefore(positions[300]!),
+      wal.dropSegmentsBefore(positions[200]!),
+      wal.truncateFrom(positions[400]!),
+      wal.dropSegmentsBefore(positions[300]!),
     ]);
     const left = await texts(wal);
     expect(left).toEqual(sequence(400).slice(-left.length));
     expect(left.length).toBeLessThan(200);
     expect((await segmentFiles(fs)).length).toBe(wal.stats().segments);
     expect(meter.events.filter(({ type }) => type === 'wal.cut').length).toBe(1);
-    await wal.truncateBefore(Number.MAX_SAFE_INTEGER);
+    await wal.dropSegmentsBefore(wal.end);
     await wal.close();
     const again = await openMemory(fs);
     expect(await texts(again)).toEqual([]);
@@ -139,11 +139,11 @@ describe('truncateAfter', () => {
       const fs = new MemoryFileSystem();
       const { wal, positions } = await filled(fs);
       fs.inject({ on, path: '.spare', code: 'IO_NO_SPACE', times: 2 });
-      await expect(wal.truncateAfter(positions[5]!)).rejects.toMatchObject({ code: 'WAL_NO_SPACE' });
+      await expect(wal.truncateFrom(positions[5]!)).rejects.toMatchObject({ code: 'WAL_NO_SPACE' });
       expect((await texts(wal)).length).toBe(303);
       await wal.append(bytes('goes on'));
       expect((await texts(await openMemory(fs.kill()))).length).toBe(304);
-      await wal.truncateAfter(positions[5]!);
+      await wal.truncateFrom(positions[5]!);
       expect(await texts(wal)).toEqual(sequence(5));
       await wal.close();
     }
@@ -151,9 +151,9 @@ describe('truncateAfter', () => {
       const fs = new MemoryFileSystem();
       const { wal, positions } = await filled(fs);
       fs.inject({ on });
-      await expect(wal.truncateAfter(positions[5]!)).rejects.toMatchObject({ code: 'WAL_POISONED' });
+      await expect(wal.truncateFrom(positions[5]!)).rejects.toMatchObject({ code: 'WAL_POISONED' });
       await expect(wal.append(bytes('no'))).rejects.toMatchObject({ code: 'WAL_POISONED' });
-      await expect(wal.truncateAfter(positions[4]!)).rejects.toMatchObject({ code: 'WAL_POISONED' });
+      await expect(wal.truncateFrom(positions[4]!)).rejects.toMatchObject({ code: 'WAL_POISONED' });
       await wal.close();
       expect([5, 303]).toContain((await texts(await openMemory(fs))).length);
     }
@@ -169,16 +169,16 @@ describe('truncateAfter', () => {
       after: 1,
       times: 100,
     });
-    await wal.truncateAfter(positions[5]!);
+    await wal.truncateFrom(positions[5]!);
     await wal.append(bytes('new'));
     expect(await texts(wal)).toEqual([...sequence(5), 'new']);
     expect((await segmentFiles(fs)).length).toBeGreaterThan(files - 2);
     const again = await openMemory(fs.kill());
     expect(await texts(again)).toEqual([...sequence(5), 'new']);
     await again.close();
-    await expect(wal.truncateBefore(0)).rejects.toMatchObject({ code: 'WAL_IO_FAILED' });
+    await expect(wal.dropSegmentsBefore(0)).rejects.toMatchObject({ code: 'WAL_IO_FAILED' });
     fault.remove();
-    await wal.truncateBefore(0);
+    await wal.dropSegmentsBefore(0);
     expect((await segmentFiles(fs)).length).toBe(2);
     await wal.close();
   });
@@ -187,7 +187,7 @@ describe('truncateAfter', () => {
     const fs = new MemoryFileSystem();
     const { wal, positions } = await filled(fs);
     await wal.append(bytes('x'));
-    await wal.truncateAfter(positions[299]!);
+    await wal.truncateFrom(positions[299]!);
     await wal.append(bytes('y'));
     await wal.close();
     const files = await segmentFiles(fs);

@@ -227,20 +227,20 @@ describe('durability', () => {
 });
 
 describe('segments', () => {
-  test('truncateBefore drops only whole segments below the position', async () => {
+  test('dropSegmentsBefore drops only whole segments below the position', async () => {
     const fs = new MemoryFileSystem();
     const meter = new RecordingMeter();
     const wal = await openMemory(fs, { meter });
     const positions: number[] = [];
     for (const text of sequence(500)) positions.push(await wal.append(bytes(text)));
     const segments = wal.stats().segments;
-    await Promise.all([wal.truncateBefore(positions[250]!), wal.truncateBefore(positions[200]!)]);
+    await Promise.all([wal.dropSegmentsBefore(positions[250]!), wal.dropSegmentsBefore(positions[200]!)]);
     expect(wal.stats().segments).toBeLessThan(segments);
     expect(wal.start).toBeLessThanOrEqual(positions[250]!);
     const left = await texts(wal);
     expect(left.length).toBeGreaterThanOrEqual(250);
     expect(left).toEqual(sequence(500).slice(-left.length));
-    await wal.truncateBefore(Number.MAX_SAFE_INTEGER);
+    await wal.dropSegmentsBefore(wal.end);
     expect(wal.stats().segments).toBe(1);
     const end = wal.end;
     await wal.close();
@@ -252,18 +252,18 @@ describe('segments', () => {
     expect(meter.value('wal_segments')).toBe(1);
   });
 
-  test('beginSegment and truncateBefore release all space, including spare files', async () => {
+  test('beginSegment and dropSegmentsBefore release all space, including spare files', async () => {
     const fs = new MemoryFileSystem();
     const wal = await openMemory(fs);
     await Promise.all(sequence(500).map((text) => wal.append(bytes(text))));
-    await wal.truncateBefore(wal.end);
+    await wal.dropSegmentsBefore(wal.end);
     for (const text of sequence(500)) void wal.append(bytes(text), { durability: 'os' });
     const beginning = wal.beginSegment();
     const next = wal.append(bytes('next'));
     const start = await beginning;
     expect(wal.stats()).toMatchObject({ spareSegments: 0 });
     expect(await next).toBeGreaterThan(start);
-    await wal.truncateBefore(start, { keepSpares: false });
+    await wal.dropSegmentsBefore(start, { keepSpares: false });
     expect(wal.stats()).toMatchObject({ segments: 1, spareSegments: 0, start });
     expect(await texts(wal)).toEqual(['next']);
     expect(await wal.beginSegment()).toBeGreaterThan(start);
@@ -272,7 +272,7 @@ describe('segments', () => {
     await wal.close();
     const again = await openMemory(fs);
     expect(await texts(again)).toEqual(['next']);
-    await again.truncateBefore(again.end);
+    await again.dropSegmentsBefore(again.end);
     expect(again.stats().bytes).toBeLessThan(200);
     await again.close();
     await expect(again.beginSegment()).rejects.toMatchObject({ code: 'WAL_CLOSED' });
@@ -358,7 +358,7 @@ describe('limits and misuse', () => {
     await expect(wal.append(bytes('late'))).rejects.toMatchObject({ code: 'WAL_CLOSED' });
     await expect(wal.appendBatch([bytes('late')])).rejects.toMatchObject({ code: 'WAL_CLOSED' });
     await expect(wal.sync()).rejects.toMatchObject({ code: 'WAL_CLOSED' });
-    await expect(wal.truncateBefore(0)).rejects.toMatchObject({ code: 'WAL_CLOSED' });
+    await expect(wal.dropSegmentsBefore(0)).rejects.toMatchObject({ code: 'WAL_CLOSED' });
     await expect(texts(wal)).rejects.toMatchObject({ code: 'WAL_CLOSED' });
     await Promise.all(closing);
     await appended;
@@ -464,8 +464,8 @@ describe('invalid arguments', () => {
     expect(segments).toBeGreaterThan(2);
     for (const position of WRONG as never[]) {
       const refused = { code: 'WAL_INVALID_POSITION' };
-      await expect(wal.truncateAfter(position)).rejects.toMatchObject(refused);
-      await expect(wal.truncateBefore(position)).rejects.toMatchObject(refused);
+      await expect(wal.truncateFrom(position)).rejects.toMatchObject(refused);
+      await expect(wal.dropSegmentsBefore(position)).rejects.toMatchObject(refused);
       await expect(wal.readFrom(position).next()).rejects.toMatchObject(refused);
       await expect(wal.readBatches(position).next()).rejects.toMatchObject(refused);
       expect(() => wal.readSync(position, new Uint8Array(1))).toThrow(expect.objectContaining(refused));

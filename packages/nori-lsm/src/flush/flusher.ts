@@ -27,7 +27,7 @@ export interface SealedMemtable {
 /** The WAL operations that the flusher uses. */
 export interface FlushLog {
   sync(): Promise<void>;
-  truncateBefore(position: number, options?: { readonly keepSpares: boolean }): Promise<void>;
+  dropSegmentsBefore(position: number, options?: { readonly keepSpares: boolean }): Promise<void>;
 }
 
 /**
@@ -209,7 +209,7 @@ export class Flusher {
   /** Deletes flushed WAL segments. After a failure, the next flush tries again. */
   async #truncateLog({ logPosition, endsSegment }: SealedMemtable): Promise<void> {
     if (logPosition === undefined) return;
-    await this.#log?.truncateBefore(logPosition, { keepSpares: !endsSegment }).catch((thrown: unknown) => {
+    await this.#log?.dropSegmentsBefore(logPosition, { keepSpares: !endsSegment }).catch((thrown: unknown) => {
       this.#background.report(toLsmError(thrown, 'Cannot truncate the WAL'));
     });
   }

@@ -212,11 +212,6 @@ export class RaftCore {
     return this.#r.config;
   }
 
-  /** @deprecated Does nothing. */
-  prefetch(_level: number): number {
-    return 0;
-  }
-
   // Input.
 
   /**

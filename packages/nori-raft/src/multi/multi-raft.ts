@@ -389,9 +389,6 @@ export class MultiRaft {
     return this.#groups.get(groupId);
   }
 
-  /** @deprecated Does nothing: prefetching group state had no measurable benefit. */
-  prefetch(_groups: readonly RaftGroup[]): void {}
-
   /**
    * Checks the leases of many groups with one clock reading. The returned function reports, at any later time, whether
    * a group's state machine has all writes acknowledged before this call: the node leads the group, has applied all

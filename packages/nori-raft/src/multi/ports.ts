@@ -62,8 +62,6 @@ export type GroupLog = Omit<LogReader, 'initialState' | 'snapshot'> & {
    * Without it, lag is estimated from the number of entries.
    */
   dataBytes?(from: number, to: number): number;
-  /** @deprecated Never called. */
-  prefetch?(level: number): number;
 };
 
 /**

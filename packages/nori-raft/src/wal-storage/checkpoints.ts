@@ -186,7 +186,7 @@ export class Checkpoints {
     const truncate = async (carried?: ReadonlyMap<GroupMemory, readonly Entry[]>): Promise<void> => {
       await this.write(carried);
       await wal.sync();
-      await wal.truncateBefore(this.#neededFrom, { keepSpares: false });
+      await wal.dropSegmentsBefore(this.#neededFrom, { keepSpares: false });
     };
     this.dropKept();
     // The first checkpoint frees the room for a new segment, and the second one frees the present segment.
@@ -359,7 +359,7 @@ export class Checkpoints {
     // With durability `os`, sync first. A power loss could otherwise lose the checkpoint after the truncation.
     const synced = options.durability === 'os' ? wal.sync() : Promise.resolve();
     // Files that cannot be removed are retried at the next checkpoint.
-    void synced.then(() => wal.truncateBefore(position)).catch(() => undefined);
+    void synced.then(() => wal.dropSegmentsBefore(position)).catch(() => undefined);
   }
 
   /** The span of the oldest entry of all groups; undefined if there are no entries. */

@@ -243,7 +243,8 @@ const describeIssue = (issue: z.core.$ZodIssue, sourceOf: (key: string) => Setti
     const names = SETTINGS.map((setting) => setting.key);
     return issue.keys.map((key) => {
       const nearest = nearestName(key, names);
-      const advice = nearest === undefined ? `allowed: ${names.join(', ')}` : `did you mean ${nearest}?`;
+      const advice =
+        nearest === undefined ? `remove it, or use one of: ${names.join(', ')}` : `did you mean ${nearest}?`;
       return `${withoutKeys(key)} (${sourceOf(key).name}): unknown setting; ${advice}`;
     });
   }

@@ -6,9 +6,6 @@ export type LogLevel = 'trace' | 'debug' | 'info' | 'warn' | 'error' | 'silent';
 /** `json`: one JSON object per line. `text`: human-readable. `auto`: `text` on a terminal, otherwise `json`. */
 export type LogFormat = 'auto' | 'json' | 'text';
 
-/** `norikv`: only the current metric names. `all`: also their legacy aliases. */
-export type MetricNames = 'all' | 'norikv';
-
 /** `batch` and `always` both acknowledge after an fsync that concurrent writes share. `os` does not wait. */
 export type FsyncPolicy = 'batch' | 'always' | 'os';
 
@@ -137,8 +134,6 @@ export interface NodeConfig {
   /** Disk space that is reserved, and released when the disk is full. 0 disables the ballast. */
   readonly ballastBytes: number;
   readonly fsync: FsyncPolicy;
-  /** The names served at `/metrics`. Default: `all`. */
-  readonly metricNames?: MetricNames;
   /** Host names accepted in `Host` and `Origin` besides the listen addresses. Lower case, without a port. */
   readonly allowedHosts: readonly string[];
   /** Origins allowed by CORS, such as `https://app.example`. Default: only the node's own. */

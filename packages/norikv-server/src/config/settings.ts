@@ -521,14 +521,6 @@ export const SETTINGS: readonly Setting[] = [
       'splits as the cluster grows, if they have up to three workers in all; otherwise three for each, from 24 to 72',
   },
   {
-    key: 'metric-names',
-    field: 'metricNames',
-    kind: { type: 'choice', choices: ['all', 'norikv'] },
-    default: 'all',
-    placeholder: 'NAMES',
-    description: 'Names served at /metrics: norikv for the current names only, all to add their legacy aliases',
-  },
-  {
     key: 'slow-operation-ms',
     field: 'slowOperationMs',
     kind: { type: 'integer', min: 0, max: 600_000 },

@@ -70,7 +70,7 @@ export interface ListenerDependencies {
 export const createAccess = (deps: ListenerDependencies): Access => {
   const { config, node, forwarder, watch, events, registry, users, credentials, clock, logger, meter } = deps;
   const { tls, auth } = securityModesOf(config);
-  const page = metricsPage(registry, config.metricNames, deps.link);
+  const page = metricsPage(registry, deps.link);
   return new Access({
     mode: auth,
     requiresTls: tls === 'require',

@@ -60,7 +60,7 @@ const nodeFor = (turn: number): NodeProcess => nodes[turn % nodes.length]!;
 
 const forwardedCount = async (): Promise<number> => {
   const pages = await Promise.all(nodes.map(async ({ http }) => (await fetch(`${http}/metrics`)).text()));
-  return pages.reduce((sum, page) => sum + Number(/^kv_passed_on_total (\d+)$/m.exec(page)?.[1] ?? 0), 0);
+  return pages.reduce((sum, page) => sum + Number(/^norikv_passed_on_total (\d+)$/m.exec(page)?.[1] ?? 0), 0);
 };
 
 test('every node serves every key over REST', async () => {

@@ -69,7 +69,7 @@ const expectRemoved = async (node: NodeProcess): Promise<void> => {
 /** The number of Raft groups on a node, including the meta group. */
 const replicasOn = async (number: number): Promise<number> => {
   const metrics = await (await cluster.fetch(number, '/metrics')).text();
-  return [...metrics.matchAll(/^raft_groups\{.*\} (\d+)$/gm)].reduce((sum, [, count]) => sum + Number(count), 0);
+  return [...metrics.matchAll(/^norikv_raft_groups\{.*\} (\d+)$/gm)].reduce((sum, [, count]) => sum + Number(count), 0);
 };
 
 const until = (what: string, holds: () => Promise<boolean>) => cluster.until(what, holds, TIMEOUT_MS);

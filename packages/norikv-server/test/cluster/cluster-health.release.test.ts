@@ -27,13 +27,13 @@ test('a node whose clock jumps a year ahead expires nothing, stops leading and i
   await cluster.inject(1, { clock: { jumpMs: 365 * DAY_MS } });
   await Promise.all(KEYS.map((key) => client.put(`other-${key}`, 'x')));
   expect((await client.getMany(KEYS)).filter((found) => found === undefined)).toEqual([]);
-  await expect.poll(() => cluster.metric(1, 'raft_groups{role="leader"}'), EVENTUALLY).toBe(0);
+  await expect.poll(() => cluster.metric(1, 'norikv_raft_groups{role="leader"}'), EVENTUALLY).toBe(0);
   await expect.poll(() => problemsAt(1), EVENTUALLY).toContain('CLOCKS_APART');
   expect([...(await problemsAt(2)), ...(await problemsAt(3))]).not.toContain('CLOCKS_APART');
   expect((await status([1, 2, 3])).text).toContain("The clock of node n1 is 365 days ahead of the majority's");
 
   await cluster.inject(1, { clock: { jumpMs: -365 * DAY_MS } });
-  await expect.poll(() => cluster.metric(1, 'raft_groups{role="leader"}'), EVENTUALLY).toBeGreaterThan(0);
+  await expect.poll(() => cluster.metric(1, 'norikv_raft_groups{role="leader"}'), EVENTUALLY).toBeGreaterThan(0);
   expect((await client.getMany(KEYS)).filter((found) => found === undefined)).toEqual([]);
   expect(await cluster.metric(1, 'norikv_shard_time_ahead_seconds')).toBeLessThan(2);
 });

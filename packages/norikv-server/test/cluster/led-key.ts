@@ -54,7 +54,7 @@ export const writeAt = (cluster: ServerCluster, number: number, key: string, val
 
 /** The number of reads that a node has served as leader, by how it confirmed its leadership. */
 export const readsOf = (cluster: ServerCluster, number: number, by: 'lease' | 'quorum'): Promise<number> =>
-  cluster.metric(number, `raft_reads_total{by="${by}"}`);
+  cluster.metric(number, `norikv_raft_reads_total{by="${by}"}`);
 
 /** Finds a key whose group the node leads, and leaves the value `first` in it. */
 export const keyLedBy = async (cluster: ServerCluster, number: number, prefix = 'key'): Promise<string> => {

@@ -8,7 +8,7 @@ import { keyLedBy, readAt, readsOf, valueAt, writeAt } from './led-key.js';
 import { NO_BALLAST, ServerCluster } from './server-cluster.js';
 
 /** Counts data groups only. The meta group keeps almost no log. */
-const SNAPSHOTS = 'raft_snapshots_installed_total{of="shard"}';
+const SNAPSHOTS = 'norikv_raft_snapshots_installed_total{of="shard"}';
 const TIMEOUT_MS = 150_000;
 const options = { timeoutMs: TIMEOUT_MS };
 
@@ -117,7 +117,7 @@ test('a node that was down for longer than the log is retained catches up from a
     for (const each of filling) await retryNoQuorum(() => client.put(each, randomBytes(VALUE_BYTES), options));
     await retryNoQuorum(() => client.put(key, `absence ${absence}`, options));
     await retryNoQuorum(() => client.delete(`${prefix}${absence}/0`, options));
-    for (const number of [2, 3]) expect(await one.metric(number, 'lsm_flushed_bytes_total')).toBeGreaterThan(0);
+    for (const number of [2, 3]) expect(await one.metric(number, 'norikv_lsm_flushed_bytes_total')).toBeGreaterThan(0);
     await sleep(DROPPED_MS);
     await one.startNode(1);
     await becomes(one, 1, key, `absence ${absence}`);

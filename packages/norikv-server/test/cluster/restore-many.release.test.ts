@@ -91,7 +91,9 @@ const newCluster = async (members: string, env: Variables = {}) => {
       await eventually(() => succeeding(['status', '--safe-to-stop', ids[0]!, ...at]), WAIT);
       expect(await eventually(() => succeeding(['check', '--max-mb-per-s', '0', ...at]), WAIT)).toContain('EQUAL');
       const pages = await Promise.all([...running.values()].map(({ http }) => fetchText(`${http}/metrics`)));
-      const counts = pages.flatMap(({ text }) => [...text.matchAll(/^raft_snapshots_installed_total\S* (\d+)/gm)]);
+      const counts = pages.flatMap(({ text }) => [
+        ...text.matchAll(/^norikv_raft_snapshots_installed_total\S* (\d+)/gm),
+      ]);
       expect(counts.length).toBeGreaterThanOrEqual(ids.length);
       return counts.reduce((sum, [, count]) => sum + Number(count), 0);
     },

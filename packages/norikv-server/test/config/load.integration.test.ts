@@ -203,7 +203,7 @@ describe('rejects', () => {
     [
       'an unknown setting, listing the known ones',
       { yaml: 'node-id: a\ncolour: 1\n' },
-      /^colour \(norikv\.yaml:2\): unknown setting; allowed: node-id, data-dir, rpc-addr, .*log-format$/,
+      /^colour \(norikv\.yaml:2\): unknown setting; remove it, or use one of: node-id, data-dir, rpc-addr, .*log-format$/,
     ],
     ['a port out of range', { flags: { 'rpc-addr': '127.0.0.1:70000' } }, /^rpc-addr \(--rpc-addr\): .*0 to 65535/],
     ['an address without port', { env: { NORIKV_HTTP_ADDR: '127.0.0.1' } }, /^http-addr \(NORIKV_HTTP_ADDR\): "127/],

@@ -1,5 +1,5 @@
 // Renders `/metrics`. Metrics of the standalone packages get the prefix `norikv_`, which also replaces the node's
-// legacy prefixes `kv_` and `nori_`.
+// internal prefixes `kv_` and `nori_`.
 import type { MetricRegistry, MetricSnapshot } from 'nori-observe';
 import {
   OPENMETRICS_CONTENT_TYPE,
@@ -8,21 +8,15 @@ import {
   renderOpenMetrics,
   renderPrometheus,
 } from 'nori-observe/prometheus';
-import type { MetricNames } from '../../config/node-config.js';
 import type { MetricsPage } from '../../core/access/caller.js';
 import type { WorkerLink } from '../process/worker-link.js';
 
 /** Names that are kept: already prefixed, or conventional ones that third-party dashboards expect. */
 const GENERAL = /^(process|nodejs|norikv)_/;
 
-/** Returns a metric's current name, given its legacy name. */
+/** Returns the name under which a registered metric is served. */
 export const productName = (name: string): string =>
   GENERAL.test(name) ? name : `norikv_${name.replace(/^(kv|nori)_/, '')}`;
-
-const bothNames = (name: string): readonly string[] => {
-  const shown = productName(name);
-  return shown === name ? [name] : [shown, name];
-};
 
 type Series = MetricSnapshot['series'][number];
 
@@ -40,12 +34,8 @@ const combine = (byWorker: ReadonlyMap<number, readonly MetricSnapshot[]>): Pick
 };
 
 /** @param link if the node has a supervisor */
-export const metricsPage = (
-  own: MetricRegistry,
-  names: MetricNames = 'all',
-  link?: Pick<WorkerLink, 'metrics'>,
-): MetricsPage => {
-  const options = { namesOf: names === 'all' ? bothNames : (name: string) => [productName(name)] };
+export const metricsPage = (own: MetricRegistry, link?: Pick<WorkerLink, 'metrics'>): MetricsPage => {
+  const options = { namesOf: (name: string) => [productName(name)] };
   return async (accept) => {
     const registry = link === undefined ? own : combine(await link.metrics());
     return prefersOpenMetrics(accept)

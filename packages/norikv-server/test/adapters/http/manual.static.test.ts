@@ -83,7 +83,7 @@ const describeMetric = (help, labels) => {
 const metricsOf = async (extraFlags) => {
   const [gossip, peer] = (await freePorts(2)).map((port) => `127.0.0.1:${port}`);
   const flags = {
-    ...{ 'data-dir': '/data', 'rpc-addr': '127.0.0.1:0', 'http-addr': '127.0.0.1:0', 'metric-names': 'norikv' },
+    ...{ 'data-dir': '/data', 'rpc-addr': '127.0.0.1:0', 'http-addr': '127.0.0.1:0' },
     ...{ 'gossip-addr': gossip, 'peer-addr': peer, join: gossip, 'leader-placement': 'auto' },
     ...{ 'memtable-mb': '4', 'log-segment-mb': '4', 'ballast-mb': '0', 'drain-timeout-ms': '0', ...extraFlags },
   };

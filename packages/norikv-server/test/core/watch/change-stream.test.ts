@@ -26,7 +26,7 @@ test('a stream fails with COMPACTED if the last replica that might have its hist
       read: async () => [{ group, status: 'missing', position, appliedIndex: 9, entries: [] }],
     },
     peers: { nodeId: 'leader', membersOf: () => hosts },
-    routes: { call: removeFollower, probe: () => new Promise(() => {}) },
+    routes: { poll: removeFollower, call: () => new Promise(() => {}) },
   });
   const context = {
     tail: new LiveTail(client, locatorOf(ALONE, undefined, clock), clock),

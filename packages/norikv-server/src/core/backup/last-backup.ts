@@ -5,6 +5,7 @@ import { ByteWriter } from '../../domain/codec/byte-writer.js';
 import type { Logger } from '../../ports/logger.js';
 import type { MetaFile } from '../../ports/meta-file.js';
 import { isInFuture } from '../monitoring/backup-checks.js';
+import { BestEffortFile } from '../store/best-effort-file.js';
 
 export interface LastBackupDependencies {
   readonly file: MetaFile;
@@ -37,15 +38,16 @@ export const encodeLastBackup = (timeMs: number): Uint8Array => {
  */
 export class LastBackup {
   readonly #deps: LastBackupDependencies;
+  readonly #file: BestEffortFile;
   #timeMs: number | undefined;
   /** The monotonic time at which this process learned `#timeMs`. The backup is no younger, whatever its date. */
   #learnedMs: number;
   #gauges: { readonly timestamp: Gauge; readonly age: Gauge } | undefined;
-  #saving: Promise<void> = Promise.resolve();
   #isClosed = false;
 
   constructor(deps: LastBackupDependencies) {
     this.#deps = deps;
+    this.#file = new BestEffortFile(deps.file, deps.logger);
     this.#learnedMs = deps.clock.monotonic();
   }
 
@@ -63,12 +65,9 @@ export class LastBackup {
 
   /** Never rejects. */
   async load(): Promise<void> {
-    try {
-      const bytes = await this.#deps.file.load();
+    await this.#file.load((bytes) => {
       if (bytes !== undefined) this.#timeMs = new ByteReader(bytes).varint();
-    } catch {
-      this.#deps.logger.warn({}, 'Could not read the time of the last backup. The next backup replaces the file');
-    }
+    }, 'Could not read the time of the last backup. The next backup replaces the file');
     this.sample();
   }
 
@@ -78,7 +77,7 @@ export class LastBackup {
     const timeMs = Math.min(Math.floor(reportedMs), nowMs);
     const ownMs = this.#timeMs;
     if (ownMs === undefined || ownMs < timeMs || ownMs > nowMs) this.#set(timeMs);
-    return this.#saving;
+    return this.#file.saved;
   }
 
   /** Takes over a peer's time if it wins against this node's. */
@@ -93,9 +92,7 @@ export class LastBackup {
     this.#timeMs = timeMs;
     this.#learnedMs = this.#deps.clock.monotonic();
     this.sample();
-    this.#saving = this.#saving
-      .then(() => this.#deps.file.save(encodeLastBackup(timeMs)))
-      .catch((err: unknown) => this.#deps.logger.warn({ err }, 'Could not save the time of the last backup'));
+    void this.#file.write((file) => file.save(encodeLastBackup(timeMs)), 'Could not save the time of the last backup');
   }
 
   /** Updates the metrics. A time in the future is exported as 1970, so that any alert on an old backup fires. */
@@ -114,6 +111,6 @@ export class LastBackup {
   /** Waits for the save in flight. A peer's late response starts no other. */
   close(): Promise<void> {
     this.#isClosed = true;
-    return this.#saving;
+    return this.#file.saved;
   }
 }

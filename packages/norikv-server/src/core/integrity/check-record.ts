@@ -6,6 +6,7 @@ import type { ReplicaVerdict } from '../../domain/peer-calls/check-step.js';
 import type { CheckStatus } from '../../ports/integrity.js';
 import type { Logger } from '../../ports/logger.js';
 import type { MetaFile } from '../../ports/meta-file.js';
+import { BestEffortFile } from '../store/best-effort-file.js';
 
 const FORMAT = 1;
 /** A new time alone is saved this rarely, because a check has a verdict for each of up to 1,025 groups. */
@@ -27,16 +28,17 @@ export interface CheckRecordDependencies {
  */
 export class CheckRecord {
   readonly #deps: CheckRecordDependencies;
+  readonly #file: BestEffortFile;
   /** For each diverged replica, whether it is the known minority. */
   readonly #diverged = new Map<GroupId, boolean>();
   readonly #divergedGauge: Gauge;
   /** 0: never. */
   #checkedAtMs = 0;
   #savedAtMs = 0;
-  #saving: Promise<void> = Promise.resolve();
 
   constructor(deps: CheckRecordDependencies) {
     this.#deps = deps;
+    this.#file = new BestEffortFile(deps.file, deps.logger);
     const help = 'Local replicas that differed from the other replicas of their group when they were last checked.';
     this.#divergedGauge = deps.meter.gauge('norikv_diverged_replicas', {}, { help });
   }
@@ -47,8 +49,7 @@ export class CheckRecord {
    */
   async load(hasReplica: (group: GroupId) => boolean): Promise<void> {
     let isOutdated = false;
-    try {
-      const bytes = await this.#deps.file.load();
+    await this.#file.load((bytes) => {
       const from = new ByteReader(bytes ?? Uint8Array.of(FORMAT, 0));
       if (from.u8() !== FORMAT) throw new RangeError('unknown format');
       this.#checkedAtMs = from.varint();
@@ -58,9 +59,7 @@ export class CheckRecord {
         if (hasReplica(group)) this.#set(group, isMinority);
         else isOutdated = true;
       }
-    } catch {
-      this.#deps.logger.warn({}, 'Could not read the verdicts of the last consistency check. Run norikv check again');
-    }
+    }, 'Could not read the verdicts of the last consistency check. Run norikv check again');
     this.#export();
     if (isOutdated) await this.#save();
   }
@@ -86,7 +85,7 @@ export class CheckRecord {
     this.#set(group, after);
     this.#export();
     const isDue = after !== before || Math.abs(this.#checkedAtMs - this.#savedAtMs) >= SAVE_INTERVAL_MS;
-    return isDue ? this.#save() : this.#saving;
+    return isDue ? this.#save() : this.#file.saved;
   }
 
   /** Drops the verdict on a replica whose state has been replaced or deleted. */
@@ -99,7 +98,7 @@ export class CheckRecord {
 
   /** Waits for the save in flight. */
   close(): Promise<void> {
-    return this.#saving;
+    return this.#file.saved;
   }
 
   #set(group: GroupId, isMinority: boolean | undefined): void {
@@ -124,10 +123,7 @@ export class CheckRecord {
       to.u8(isMinority ? 1 : 0);
     }
     this.#savedAtMs = this.#checkedAtMs;
-    this.#saving = this.#saving
-      .then(() => this.#deps.file.save(to.view()))
-      .catch((err: unknown) => this.#deps.logger.warn({ err }, 'Could not save the verdicts of the consistency check'));
-    return this.#saving;
+    return this.#file.write((file) => file.save(to.view()), 'Could not save the verdicts of the consistency check');
   }
 }
 

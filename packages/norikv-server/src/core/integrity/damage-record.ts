@@ -1,6 +1,7 @@
 import type { Logger } from '../../ports/logger.js';
 import type { MetaFile } from '../../ports/meta-file.js';
 import type { StorageIntegrity } from '../../ports/storage-integrity.js';
+import { BestEffortFile } from '../store/best-effort-file.js';
 
 export interface DamageRecordDependencies {
   readonly file: MetaFile & { remove(): Promise<void> };
@@ -17,25 +18,23 @@ export interface DamageRecordDependencies {
  */
 export class DamageRecord {
   readonly #deps: DamageRecordDependencies;
+  readonly #file: BestEffortFile<DamageRecordDependencies['file']>;
   /** The file's text, or undefined if that is not known. */
   #saved: string | undefined;
-  #saving: Promise<void> = Promise.resolve();
   #isClosed = false;
 
   constructor(deps: DamageRecordDependencies) {
     this.#deps = deps;
+    this.#file = new BestEffortFile(deps.file, deps.logger);
   }
 
   /** Verifies the recorded tables, and keeps the record current from then on. Never rejects. */
   async open(): Promise<void> {
-    const { file, integrity, logger } = this.#deps;
-    try {
-      const bytes = await file.load();
+    const { integrity } = this.#deps;
+    await this.#file.load((bytes) => {
       this.#saved = new TextDecoder().decode(bytes);
-      if (bytes !== undefined) await integrity.verify(this.#saved.split('\n'));
-    } catch (err) {
-      logger.warn({ err }, 'Could not verify the tables that were damaged before the start. The scrub will do that');
-    }
+      return bytes && integrity.verify(this.#saved.split('\n'));
+    }, 'Could not verify the tables that were damaged before the start. The scrub will do that');
     integrity.onChange(() => this.#save());
     this.#save();
   }
@@ -43,18 +42,18 @@ export class DamageRecord {
   /** Waits for the save in flight. */
   close(): Promise<void> {
     this.#isClosed = true;
-    return this.#saving;
+    return this.#file.saved;
   }
 
   #save(): void {
     if (this.#isClosed) return;
-    const { file, integrity, logger } = this.#deps;
-    const names = integrity.damage().map((table) => table.file.split(/[/\\]/).at(-1));
+    const names = this.#deps.integrity.damage().map((table) => table.file.split(/[/\\]/).at(-1));
     const text = names.sort().join('\n');
     if (text === this.#saved) return;
     this.#saved = text;
-    this.#saving = this.#saving
-      .then(() => (text === '' ? file.remove() : file.save(new TextEncoder().encode(text))))
-      .catch((err: unknown) => logger.warn({ err }, 'Could not record which tables are damaged'));
+    void this.#file.write(
+      (file) => (text === '' ? file.remove() : file.save(new TextEncoder().encode(text))),
+      'Could not record which tables are damaged',
+    );
   }
 }

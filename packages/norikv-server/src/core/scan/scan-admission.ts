@@ -1,5 +1,6 @@
 import type { Clock, TimerHandle } from 'nori-io';
-import { type Holder, type Holdings, holdingsOf, type SharedByUsers } from '../../domain/holders.js';
+import { FairQueue } from '../../domain/fair-queue.js';
+import { type Holdings, holdingsOf, type SharedByUsers } from '../../domain/holders.js';
 import { NodeError } from '../../domain/node-error.js';
 import type { ScanQuery } from '../../ports/kv.js';
 import type { Refusals } from '../admission/refusals.js';
@@ -26,8 +27,7 @@ export class ScanAdmission {
   readonly #clock: Clock;
   readonly #refusals: Refusals;
   readonly #runningMax: number;
-  /** In the order of the users' turns. No set is empty. */
-  readonly #waiting = new Map<Holder, Set<Waiting>>();
+  readonly #waiting = new FairQueue<Waiting>();
   readonly #holdings: Holdings;
   /** The scans that were blocked and need a slot again. They go first. */
   readonly #resuming: (() => void)[] = [];
@@ -84,18 +84,9 @@ export class ScanAdmission {
   }
 
   #release(): void {
-    const next = this.#resuming.shift() ?? this.#nextInTurn()?.start;
+    const next = this.#resuming.shift() ?? this.#waiting.take()?.start;
     if (next === undefined) this.#running--;
     else next();
-  }
-
-  #nextInTurn(): Waiting | undefined {
-    const [first] = this.#waiting;
-    if (first === undefined) return undefined;
-    const [holder, queue] = first;
-    this.#waiting.delete(holder);
-    this.#waiting.set(holder, queue);
-    return queue.values().next().value;
   }
 
   #wait({ deadlineMs, signal, holder }: Admitted): Promise<void> {
@@ -105,10 +96,8 @@ export class ScanAdmission {
     }
     return new Promise((resolve, reject) => {
       let timer: TimerHandle | undefined;
-      const queue = this.#waiting.get(holder) ?? new Set<Waiting>();
       const end = (): void => {
-        queue.delete(waiting);
-        if (queue.size === 0) this.#waiting.delete(holder);
+        this.#waiting.delete(holder, waiting);
         this.#queued--;
         this.#holdings.add(holder, -1);
         timer?.cancel();
@@ -125,7 +114,7 @@ export class ScanAdmission {
           reject(error);
         },
       };
-      this.#waiting.set(holder, queue.add(waiting));
+      this.#waiting.add(holder, waiting);
       this.#queued++;
       this.#holdings.add(holder, 1);
       signal?.addEventListener('abort', onAbort, { once: true });

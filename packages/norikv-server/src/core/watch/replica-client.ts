@@ -1,5 +1,6 @@
 import type { Clock } from 'nori-io';
 import type { GroupId } from '../../domain/cluster/groups.js';
+import { FairQueue } from '../../domain/fair-queue.js';
 import type { Holder } from '../../domain/holders.js';
 import { NodeError } from '../../domain/node-error.js';
 import {
@@ -47,7 +48,7 @@ export class ReplicaClient {
   readonly #deps: ReplicaClientDependencies;
   readonly nodeId: string;
   /** By node, so that a frozen one delays no read from the others. */
-  readonly #queues = new Map<string, { readonly waiting: Map<Holder, Set<QueuedReader>>; running: number }>();
+  readonly #queues = new Map<string, { readonly waiting: FairQueue<QueuedReader>; running: number }>();
   /** By node. An idle long poll takes long, which must not shrink the window of the other reads. */
   readonly #links = new Map<string, { readonly polls: ReadWindow; readonly reads: ReadWindow; largeReads: number }>();
   #rotation = 0;
@@ -115,21 +116,14 @@ export class ReplicaClient {
    * wait for thousands of another user's. The readers of one user go in FIFO order.
    */
   enqueue(nodeId: string, reader: QueuedReader): void {
-    const queue = this.#queues.get(nodeId) ?? { waiting: new Map<Holder, Set<QueuedReader>>(), running: 0 };
+    const queue = this.#queues.get(nodeId) ?? { waiting: new FairQueue<QueuedReader>(), running: 0 };
     const { waiting } = queue;
     this.#queues.set(nodeId, queue);
-    waiting.set(reader.holder, (waiting.get(reader.holder) ?? new Set<QueuedReader>()).add(reader));
+    waiting.add(reader.holder, reader);
     if (queue.running >= READS_MAX) return;
     const work = async (): Promise<void> => {
       queue.running++;
-      while (waiting.size > 0) {
-        const [holder, readers] = waiting.entries().next().value!;
-        const next = readers.values().next().value!;
-        readers.delete(next);
-        waiting.delete(holder);
-        if (readers.size > 0) waiting.set(holder, readers);
-        await next.readFrom(nodeId);
-      }
+      for (let next = waiting.take(); next !== undefined; next = waiting.take()) await next.readFrom(nodeId);
       if (--queue.running === 0) this.#queues.delete(nodeId);
     };
     void work();

@@ -1,6 +1,6 @@
 // The libraries' functions, constructors and methods that have no options of a user, by their owner. A call with options
 // needs a row in library-options.test.ts instead. Not checked are the methods that implement a port, such as those of
-// NoopMeter and `setTimer`, and `selectFileSystem`, which reads two of a library's options.
+// `noopMeter` and `setTimer`, and `selectFileSystem`, which reads two of a library's options.
 export const WITHOUT_OPTIONS = {
   io: `builtinModule codecFor compressWithSize decompressWithSize correctByte crc32c cipherInPlace baseFileSystem
     encryptedFileSystem withCorrectedHeaders keyIdInHeader fileKey rekeyFile requireKeys generateEncryptionKey
@@ -12,21 +12,20 @@ export const WITHOUT_OPTIONS = {
   'io.KeyStreamRecorder': 'wrap',
   'io.MemoryFileSystem': `crash kill inject stats open openSync readdir mkdir stat rename unlink rmdir link syncDir
     freeBytes lock`,
-  lsm: 'tableName KeyedStore Keyspace Lsm workerExecutor WriteBatch whileLocked',
+  lsm: 'KeyedStore Keyspace Lsm workerExecutor WriteBatch whileLocked',
   'lsm.KeyedStore': 'getCachedLastWrite openCursor openKeyCursor damage',
   'lsm.Lsm': `openChecked keyspaces whenWritable durableMarks sampleExpiries expiringRanges retainedBytes flush
     releaseMemory buildKeyFiles verify bytesByKey stats close`,
   'lsm.WriteBatch': 'clear',
   'lsm.NoriLevel': 'compactRange',
-  observe: `InstanceMeter NoopMeter RecordingMeter formatTraceparent parseTraceparent withLabels
+  observe: `InstanceMeter RecordingMeter formatTraceparent parseTraceparent withLabels
     otlpFromEnvironment collectProcessMetrics prefersOpenMetrics setTimeout clearTimeout setImmediate
     nextTick now monotonic`,
   'observe.InstanceMeter': 'event close',
   'observe.MetricRegistry': 'event onCollect snapshot read',
-  'observe.NoopMeter': 'counter gauge histogram event',
   'observe.RecordingMeter': 'event value count',
   'observe.OtlpMetricsExporter': 'flush stop',
-  raft: `decodeConfChange encodeConfChange MemoryStorage MemoryTransport entryBytes OutcomeSession encodeRequest
+  raft: `MemoryStorage MemoryTransport OutcomeSession encodeRequest
     MultiRaft WalStorage withTrustAnchors RaftNode`,
   'raft.MemoryStorage': `initialState firstIndex lastIndex term entries snapshot store setHardState append
     applySnapshot createSnapshot compact`,
@@ -48,7 +47,7 @@ export const WITHOUT_OPTIONS = {
   'raft.RaftNode': 'status on off',
   'sstable.BlockCache': `pin insertKeyBlock removeKeyBlocks admits admitsScanned insertBlock insert forget
     removeAll clear stats`,
-  sstable: `compareKeys copyOut placeAlike hashKey KeyHash KeyFile ValueRead isDeviceError salvageTable
+  sstable: `copyOut placeAlike hashKey KeyHash KeyFile ValueRead isDeviceError salvageTable
     SSTableReader SSTableWriter`,
   'sstable.KeyFile': 'findBlock block verify close',
   'sstable.ValueRead': 'add run',

@@ -2,5 +2,5 @@
 export type { Fault, FaultRule } from './memory/faults.js';
 export { KeyStreamRecorder } from './memory/key-stream-recorder.js';
 export { MemoryFileSystem, type MemoryFileSystemOptions, type MemoryStats } from './memory/memory-file-system.js';
-export { MEMORY_PAGE_BYTES, type RandomSource } from './memory/memory-inode.js';
+export type { RandomSource } from './memory/memory-inode.js';
 export type { MemoryOperation, OperationKind } from './memory/operations.js';

@@ -46,5 +46,5 @@ test('the package exports exactly this', () => {
     'writeU64LE',
     'writeVarint',
   ]);
-  expect(Object.keys(memory).sort()).toEqual(['KeyStreamRecorder', 'MEMORY_PAGE_BYTES', 'MemoryFileSystem']);
+  expect(Object.keys(memory).sort()).toEqual(['KeyStreamRecorder', 'MemoryFileSystem']);
 });

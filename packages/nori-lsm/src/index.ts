@@ -7,7 +7,6 @@ export type {
   CompactionFilterOptions,
 } from './base/compaction-filter.js';
 export { LsmError, type LsmErrorCode, type LsmErrorDetails } from './base/errors.js';
-export { BATCH_BYTES_MAX, BATCH_OPERATIONS_MAX, KEY_BYTES_MAX, VALUE_BYTES_MAX } from './base/limits.js';
 export type {
   CompactOptions,
   CompactProgress,
@@ -50,7 +49,7 @@ export type {
 } from './base/read-types.js';
 export { NOT_CACHED } from './base/read-types.js';
 export type { KeyDirectoryStats, KeyFileStats, LevelStats, LsmStats } from './base/stats.js';
-export { type TableMeta, tableName } from './base/table-meta.js';
+export type { TableMeta } from './base/table-meta.js';
 // For applications that supply their own threads or file system.
 export type {
   CompactTask,

@@ -12,7 +12,7 @@ export {
   type MetricType,
   type ValueSeries,
 } from './metric-registry.js';
-export { NoopMeter, noopMeter } from './noop-meter.js';
+export { noopMeter } from './noop-meter.js';
 export { ObserveError, type ObserveErrorCode } from './observe-error.js';
 export { RecordingMeter } from './recording-meter.js';
 export { formatTraceparent, parseTraceparent, type TraceContext } from './trace-context.js';

@@ -1,13 +1,11 @@
 // The main entry point: `RaftCore` (one replica, driven by the caller) and `MultiRaft` (many groups on one node).
 
 export type { EtcdOptions } from './core/behaviour.js';
-export { decodeConfChange, encodeConfChange } from './core/conf-change-codec.js';
 export { MemoryStorage } from './core/memory-storage.js';
 export { MemoryTransport } from './core/memory-transport.js';
 export type { Candidacy, FlowControl, LeaseOptions, RaftOptions } from './core/options.js';
 export type { FollowerProgress } from './core/progress.js';
 export { RaftCore } from './core/raft-core.js';
-export { entryBytes } from './entry-size.js';
 export { RaftError, type RaftErrorCode } from './errors.js';
 export { type ExactlyOnceOptions, exactlyOnce, type Outcome } from './multi/dedup/exactly-once.js';
 export { type OutcomeRequest, OutcomeSession } from './multi/dedup/outcome-session.js';

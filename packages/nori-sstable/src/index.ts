@@ -1,12 +1,9 @@
 export { BlockCache, type BlockCacheStats } from './cache/block-cache.js';
-export { compareKeys } from './compare.js';
 export { copyOut, placeAlike } from './copy.js';
-export { SSTABLE_ERROR_CODES, SSTableError, type SSTableErrorCode } from './errors.js';
-export { FORMAT_VERSION, KEY_BYTES_MAX, VALUE_BYTES_MAX } from './format/constants.js';
+export { SSTableError, type SSTableErrorCode } from './errors.js';
 export { hashKey, KeyHash } from './format/key-hash.js';
 export type { KeyBlock } from './keys/key-block.js';
 export { KeyFile, type KeyFileOptions } from './keys/scan-index.js';
-export { KEY_FILE_VERSION } from './keys/scan-index-format.js';
 export { ValueRead } from './keys/value-read.js';
 export { buildKeyFile } from './keys/write-scan-index.js';
 export type { TableLocation } from './location.js';

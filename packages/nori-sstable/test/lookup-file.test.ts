@@ -6,7 +6,8 @@ import { generateEncryptionKey } from 'nori-io';
 import { MemoryFileSystem } from 'nori-io/memory';
 import { Rng } from 'nori-testkit';
 import { expect, onTestFinished, test } from 'vitest';
-import { compareKeys, SSTableReader, SSTableWriter, writeTable } from '../src/index.js';
+import { compareKeys } from '../src/compare.js';
+import { SSTableReader, SSTableWriter, writeTable } from '../src/index.js';
 
 const inMemory = () => ({ fs: new MemoryFileSystem(), path: '/t' });
 const pairs = Object.entries;

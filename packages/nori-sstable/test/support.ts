@@ -2,8 +2,8 @@
 import { type Compression, codecFor, type FileSystem } from 'nori-io';
 import { MemoryFileSystem } from 'nori-io/memory';
 import type { Rng } from 'nori-testkit';
+import { compareKeys } from '../src/compare.js';
 import {
-  compareKeys,
   type EntryKind,
   SSTableReader,
   type SSTableReaderOptions,

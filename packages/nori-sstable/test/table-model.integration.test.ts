@@ -1,7 +1,8 @@
 // Compares random tables with a sorted array: lookups with and without maxSeq, and scans that change direction.
 import { Rng, seedFromEnv } from 'nori-testkit';
 import { describe, expect, test } from 'vitest';
-import { BlockCache, compareKeys, type SSTableReader, type TableEntry } from '../src/index.js';
+import { compareKeys } from '../src/compare.js';
+import { BlockCache, type SSTableReader, type TableEntry } from '../src/index.js';
 import { COMPRESSIONS, copyOf, entryAt, randomEntries, tableOf } from './support.js';
 
 const TABLES = 48;

@@ -9,7 +9,7 @@ export {
   ProtocolError,
   type ProtocolErrorCode,
 } from './errors.js';
-export { FieldReader, type KeyRangeFields, type VersionFields, WIRE } from './field-reader.js';
+export { FieldReader, type KeyRangeFields, type VersionFields } from './field-reader.js';
 export { encodeOperationFrame, encodeResultFrame, type ResultColumns } from './frame-encoder.js';
 export { frameMessage, MESSAGE_PREFIX_BYTES, MessageSplitter, writeMessagePrefix } from './framing.js';
 export * from './gen/grpc/health/v1/health_pb.js';

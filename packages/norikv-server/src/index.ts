@@ -1,9 +1,8 @@
 // Runs a node inside your own process, as `norikv start` does.
-export { ConfigError, type ConfigErrorCode } from './config/config-error.js';
+export type { ConfigErrorCode } from './config/config-error.js';
 export { type ConfigSources, type LoadedConfig, loadConfig } from './config/load.js';
 export type { NodeConfig } from './config/node-config.js';
-export { StartupError, type StartupErrorCode } from './domain/startup-error.js';
+export type { StartupErrorCode } from './domain/startup-error.js';
 export { type NodeDependencies, type RunningNode, startNode } from './node.js';
-export { CredentialsError } from './ports/credentials.js';
 export { type Logger, silentLogger } from './ports/logger.js';
-export { ListenError, type ListenErrorCode } from './ports/transport.js';
+export type { ListenErrorCode } from './ports/transport.js';

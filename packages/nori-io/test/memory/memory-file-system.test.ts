@@ -1,6 +1,7 @@
-import { MEMORY_PAGE_BYTES, MemoryFileSystem, type MemoryOperation } from 'nori-io/memory';
+import { MemoryFileSystem, type MemoryOperation } from 'nori-io/memory';
 import { Rng, seedFromEnv } from 'nori-testkit';
 import { describe, expect, test } from 'vitest';
+import { MEMORY_PAGE_BYTES } from '../../src/memory/memory-inode.js';
 import { fileSystemConformance } from '../file-system-conformance.js';
 
 const SEED = seedFromEnv();

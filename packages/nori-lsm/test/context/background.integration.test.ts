@@ -2,7 +2,8 @@
 import { MemoryFileSystem } from 'nori-io/memory';
 import { RecordingMeter } from 'nori-observe';
 import { expect, test } from 'vitest';
-import { inlineExecutor, Lsm, LsmError, type TaskExecutor, tableName, WriteBatch } from '../../src/index.js';
+import { tableName } from '../../src/base/table-meta.js';
+import { inlineExecutor, Lsm, LsmError, type TaskExecutor, WriteBatch } from '../../src/index.js';
 import { JumpingClock, text, utf8 } from '../support.js';
 
 const DIR = '/db';

@@ -8,7 +8,6 @@ import {
   type ConfState,
   type DropReason,
   type Entry,
-  encodeConfChange,
   MemoryStorage,
   type Message,
   type MessageType,
@@ -20,6 +19,7 @@ import {
 } from 'nori-raft';
 import { Rng, seedFromEnv } from 'nori-testkit';
 import { describe, expect, test } from 'vitest';
+import { encodeConfChange } from '../../src/core/conf-change-codec.js';
 import { MESSAGE_TYPES } from '../../src/core/message.js';
 
 const seed = seedFromEnv();

@@ -6,8 +6,8 @@
 // So everything recovered becomes durable, including data that the previous process had not synced. Any disk error ends
 // the process, because the disk's contents are unknown after a failed sync.
 import type { DiskCompletion, DiskResult, SimulatedDisk } from 'nori-testkit';
+import { entryBytes } from '../../src/entry-size.js';
 import type { AppendToken, Entry, LogReader, Message, Snapshot } from '../../src/index.js';
-import { entryBytes } from '../../src/index.js';
 import { LogImage, type LogRecord, NO_CONFIG } from './log-image.js';
 import { encodeRecord, type RecoveredLog, recoverLog } from './record-codec.js';
 

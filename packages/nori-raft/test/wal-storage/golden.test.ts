@@ -2,9 +2,9 @@
 import { existsSync } from 'node:fs';
 import { mkdir, readdir, readFile, writeFile } from 'node:fs/promises';
 import { MemoryFileSystem } from 'nori-io/memory';
-import { encodeConfChange } from 'nori-raft';
 import { Rng, VirtualClock } from 'nori-testkit';
 import { expect, test } from 'vitest';
+import { encodeConfChange } from '../../src/core/conf-change-codec.js';
 import type { GroupWrite, NewGroup } from '../../src/multi/ports.js';
 import {
   compacted,

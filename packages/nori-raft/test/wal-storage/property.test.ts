@@ -1,8 +1,8 @@
 // Random writes, compactions, removals and reopenings against a model. NORI_ROUNDS=n makes n rounds.
 import { MemoryFileSystem } from 'nori-io/memory';
-import { entryBytes } from 'nori-raft';
 import { Rng, roundsFromEnv, seedFromEnv } from 'nori-testkit';
 import { expect, test } from 'vitest';
+import { entryBytes } from '../../src/entry-size.js';
 import {
   compacted,
   created,

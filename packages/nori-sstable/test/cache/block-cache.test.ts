@@ -1,6 +1,7 @@
 import { Rng, seedFromEnv } from 'nori-testkit';
 import { expect, test } from 'vitest';
-import { BlockCache, compareKeys, SSTableReader, type TableEntry } from '../../src/index.js';
+import { compareKeys } from '../../src/compare.js';
+import { BlockCache, SSTableReader, type TableEntry } from '../../src/index.js';
 import { memoryFileSystem, put, utf8, writeTable } from '../support.js';
 
 const KEYS = 400;

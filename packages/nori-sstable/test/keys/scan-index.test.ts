@@ -3,10 +3,10 @@ import { fileURLToPath } from 'node:url';
 import { type FileSystem, nodeFileSystem } from 'nori-io';
 import { Rng, roundsFromEnv, seedFromEnv } from 'nori-testkit';
 import { expect, test } from 'vitest';
+import { compareKeys } from '../../src/compare.js';
 import {
   BlockCache,
   buildKeyFile,
-  compareKeys,
   type EntryKind,
   type KeyBlock,
   KeyFile,

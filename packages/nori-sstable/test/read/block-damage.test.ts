@@ -2,7 +2,8 @@
 import { MemoryFileSystem } from 'nori-io/memory';
 import { Rng } from 'nori-testkit';
 import { expect, test } from 'vitest';
-import { compareKeys, SSTableReader, SSTableWriter, type TableCursor } from '../../src/index.js';
+import { compareKeys } from '../../src/compare.js';
+import { SSTableReader, SSTableWriter, type TableCursor } from '../../src/index.js';
 
 const path = '/table.sst';
 

@@ -3,7 +3,8 @@ import { crc32c, readU32LE, readU64LE, writeU32LE, writeU64LE, writeVarint } fro
 import type { MemoryFileSystem } from 'nori-io/memory';
 import { Rng, seedFromEnv } from 'nori-testkit';
 import { describe, expect, test } from 'vitest';
-import { BlockCache, compareKeys, SSTableError, SSTableReader, type TableEntry } from '../../src/index.js';
+import { compareKeys } from '../../src/compare.js';
+import { BlockCache, SSTableError, SSTableReader, type TableEntry } from '../../src/index.js';
 import {
   COMPRESSIONS,
   copyOf,

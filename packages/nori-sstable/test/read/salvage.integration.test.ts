@@ -4,7 +4,8 @@ import { crc32c, writeU32LE } from 'nori-io';
 import type { MemoryFileSystem } from 'nori-io/memory';
 import { Rng, seedFromEnv } from 'nori-testkit';
 import { describe, expect, test } from 'vitest';
-import { compareKeys, SSTableError, salvageTable, type TableEntry, type TableSalvageItem } from '../../src/index.js';
+import { compareKeys } from '../../src/compare.js';
+import { SSTableError, salvageTable, type TableEntry, type TableSalvageItem } from '../../src/index.js';
 import { memoryFileSystem, PATH, put, readBytes, writeBytes, writeTable } from '../support.js';
 
 type Options = NonNullable<Parameters<typeof writeTable>[3]>;

@@ -1,6 +1,7 @@
 import { Rng, seedFromEnv } from 'nori-testkit';
 import { describe, expect, test } from 'vitest';
-import { KEY_BYTES_MAX, SSTableReader, SSTableWriter, VALUE_BYTES_MAX } from '../../src/index.js';
+import { KEY_BYTES_MAX, VALUE_BYTES_MAX } from '../../src/format/constants.js';
+import { SSTableReader, SSTableWriter } from '../../src/index.js';
 import { memoryFileSystem, PATH, put, randomEntries, readBytes, tableOf, utf8, writeTable } from '../support.js';
 
 const EMPTY = new Uint8Array(0);

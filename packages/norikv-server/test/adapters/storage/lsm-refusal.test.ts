@@ -25,7 +25,7 @@ const open = async (failingKind) => {
   const tasks = [];
   const run = async (task) => {
     tasks.push(task.kind);
-    if (task.kind === failingKind) throw new LsmError('LSM_IO', 'too many files are open');
+    if (task.kind === failingKind) throw new LsmError('LSM_IO_FAILED', 'too many files are open');
     return inline.run(task);
   };
   const sizes = { memtableBytes: 1 << 20, blockCacheBytes: 0, paceBackground: false };

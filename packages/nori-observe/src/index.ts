@@ -1,7 +1,7 @@
 // For instrumented components.
 export * from './events.js';
 export { InstanceMeter } from './instance-meter.js';
-export * from './meter.js';
+export type * from './meter.js';
 // For applications and exporters.
 export {
   type ExemplarSnapshot,

@@ -3,9 +3,13 @@ import type { Agent } from 'node:http';
 import type { DescService } from '@bufbuild/protobuf';
 import type { Client } from '@connectrpc/connect';
 import type { Admin, ClusterView } from 'norikv-protocol';
+import { BASE_RELEASE } from '../domain/cluster/features.js';
 import { connectionTo, isCredentialFailure } from './connection.js';
 import { CommandFailure } from './failure.js';
 import type { SessionOptions } from './session.js';
+
+export const notANode = (endpoint: string): string =>
+  `${endpoint} is not the client port of a node, or runs a release before ${BASE_RELEASE}. Check --endpoints.`;
 
 /**
  * Calls one node. The RPC libraries are loaded on first use.
@@ -44,8 +48,9 @@ export const callService = async <Service extends DescService, T>(
     if (error instanceof CommandFailure) throw error;
     const failure = ConnectError.from(error);
     if (failure.code === Code.Unauthenticated) throw connection.refusal(failure.rawMessage);
+    const message = failure.code === Code.Unimplemented ? notANode(endpoint) : failure.rawMessage;
     const code = Code[failure.code].replace(/(?<=[a-z])(?=[A-Z])/g, '_').toUpperCase();
-    throw connection.handshakeFailure(error) ?? new CommandFailure(code, failure.rawMessage);
+    throw connection.handshakeFailure(error) ?? new CommandFailure(code, message);
   }
 };
 

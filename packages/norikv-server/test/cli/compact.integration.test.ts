@@ -84,7 +84,7 @@ test('does not take an empty name for all nodes', async () => {
   expect((await compact('')).stderr).toContain('There is no node ""');
 });
 
-test('names an unknown node, a wrong rate and a server that is too old', async () => {
+test('names an unknown node, a wrong rate and a server that is no node', async () => {
   const server = createServer((_request, response) => response.writeHead(404).end());
   const old = await listening(server);
   const results = await Promise.all([compact('n2'), compact('--max-mb-per-s', 'x'), compact('--endpoints', old)]);
@@ -92,7 +92,7 @@ test('names an unknown node, a wrong rate and a server that is too old', async (
   expect(results.map(({ code, stderr }) => [code, stderr])).toEqual([
     [1, 'norikv: INVALID_ARGUMENT: There is no node "n2". The nodes are n1.\n'],
     [2, expect.stringContaining('--max-mb-per-s: "x" is not allowed')],
-    [1, expect.stringContaining(`${old} runs a version without norikv compact`)],
+    [1, expect.stringContaining(`${old} is not the client port of a node`)],
   ]);
 });
 

@@ -18,5 +18,5 @@ test('a key is needed while any node that has it has not released it', () => {
 
 test('nothing is established while a node is starting or reports no keys', () => {
   expect(() => needsOfNodes([{ ...node('n1', []), ready: false }])).toThrow('n1 is not ready');
-  expect(() => needsOfNodes([{ nodeId: 'n1', ready: true }])).toThrow('older release');
+  expect(() => needsOfNodes([{ nodeId: 'n1', ready: true }])).toThrow('does not report its keys');
 });

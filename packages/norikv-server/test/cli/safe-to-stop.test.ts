@@ -8,7 +8,7 @@ const IDS = ['n1', 'n2', 'n3', 'n4', 'n5'];
 /** One shard on n1, n2 and n3, and one on n3, n4 and n5. */
 const VIEW = create(ClusterViewSchema, {
   shardCount: 2,
-  nodes: IDS.map((nodeId) => ({ nodeId })),
+  nodes: IDS.map((nodeId) => ({ nodeId, metaVoter: true })),
   stores: IDS.map((nodeId) => ({ nodeId })),
   shardReplicaCounts: [3, 3],
   shardReplicas: [1, 2, 3, 3, 4, 5],

@@ -61,7 +61,7 @@ afterAll(async () => {
   await rm(dir, { recursive: true, force: true });
 });
 
-test('names a wrong option, and a server that is too old', async () => {
+test('names a wrong option, and a server that is no node', async () => {
   const server = createServer((_request, response) => response.writeHead(404).end());
   await once(server.listen(0, '127.0.0.1'), 'listening');
   const old = `127.0.0.1:${server.address().port}`;
@@ -69,7 +69,7 @@ test('names a wrong option, and a server that is too old', async () => {
   server.close();
   expect(results.map(({ code, stderr }) => [code, stderr])).toEqual([
     [2, expect.stringContaining('--groups: "1" is not allowed')],
-    [1, expect.stringContaining(`${old} runs a version without norikv split`)],
+    [1, expect.stringContaining(`${old} is not the client port of a node`)],
   ]);
 });
 

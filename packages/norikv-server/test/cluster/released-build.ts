@@ -4,7 +4,7 @@ import { createHash } from 'node:crypto';
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
-import { fileURLToPath } from 'node:url';
+import { fileURLToPath, pathToFileURL } from 'node:url';
 import { build, version as ESBUILD_VERSION, type Plugin } from 'esbuild';
 import type { NoriClient } from 'norikv-client';
 
@@ -64,6 +64,8 @@ const SIMULATED = {
 /** @returns the module of the latest release that exports {@link SIMULATED} */
 export const buildReleasedNode = async (): Promise<string> =>
   join(dirname(await buildReleased(LATEST.commit)), 'node.js');
+
+export const importReleasedNode = async () => import(/* @vite-ignore */ pathToFileURL(await buildReleasedNode()).href);
 
 const bundle = async (commit: string, sources: string, outdir: string): Promise<void> => {
   const archive = execFileSync('git', ['-C', ROOT, 'archive', commit, 'packages'], { maxBuffer: 1 << 28 });

@@ -79,8 +79,8 @@ const PARTIAL_VIEW_MUTANTS: readonly DirectedMutant[] = [
   ),
   directed(
     'partial-view-for-older-nodes',
-    partial('keeps no read sets'),
-    'An older node can read in a partial view, and does not record that.',
+    partial('without a view ID'),
+    'A member can read in a partial view without recording that.',
     patch('adapters/peer/view-calls', '[{ member: baselines[0]!.member }]', '[...baselines]'),
   ),
   directed(

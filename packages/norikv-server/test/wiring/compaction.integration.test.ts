@@ -108,11 +108,14 @@ test('erases values from encrypted tables', async () => {
 
 test('erases expired values from an idle cluster, and is incomplete unless their expiry is committed', async () => {
   await start({}, 5000);
+  // Otherwise a sweep would commit the expiry.
+  const resumes = NODES.map((id) => storeOf(id).writes.pause());
   await pass(15_000);
   expect(await holders()).toEqual(NODES);
   const spies = NODES.map((id) => vi.spyOn(storeOf(id), 'advanceToNow').mockRejectedValue(new Error('No quorum')));
   expect((await compact('n1', { nodeIds: ['n2'] })).reasons.n2).toContain('Expired values remain');
   for (const spy of spies) spy.mockRestore();
+  for (const resume of resumes) resume();
   expect((await compact('n1')).results).toEqual(ALL_DONE);
   expect(await holders()).toEqual([]);
 });

@@ -99,7 +99,9 @@ test('an emptied node reports REPLICA_EMPTIED, is not ready, and reads from the 
 });
 
 test('a node still knows its damage after a kill, without a scrub or a read', async () => {
-  await startDamaged({ n2: { config: { holdFeatureLevel: 12 } } });
+  await startDamaged();
+  // Without all its peers, the replica keeps its keys.
+  cluster.nodes.n2.kill();
   await cluster.clock.advanceAsync(1000);
   cluster.start('n3', { disk: cluster.nodes.n3.kill(), config: { scrubBytesPerSecond: 0 } });
   await cluster.until(() => isReady(cluster.nodes.n3));

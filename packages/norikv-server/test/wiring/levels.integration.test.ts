@@ -1,14 +1,13 @@
-// How the feature level rises, and what holds it, on real nodes in virtual time. Some run the latest release's build.
-import { pathToFileURL } from 'node:url';
 import { afterEach, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { lacking } from '../../../../test/support/prerequisites.js';
 import { ClusterDirectory } from '../../src/core/cluster/cluster-directory.js';
 import { BASE_LEVEL, FEATURE_LEVEL } from '../../src/domain/cluster/features.js';
 import { META_GROUP } from '../../src/domain/cluster/groups.js';
-import { buildReleasedNode, hasReleased, LATEST } from '../cluster/released-build.js';
+import { hasReleased, importReleasedNode, LATEST } from '../cluster/released-build.js';
 import { putOf, transact } from '../core/txns.js';
 import { add } from '../domain/users/samples.js';
 import { isReady, type StartOptions, VirtualCluster, type VirtualNode } from './virtual-cluster.js';
+import { syncedWatcher } from './watcher.js';
 
 const IDS = ['n1', 'n2', 'n3'];
 const KEYS = ['a', 'b', 'c'];
@@ -109,12 +108,12 @@ describe.skipIf(lacking(hasReleased(LATEST.commit), 'fetch the full git history 
     let released: StartOptions;
     let held: StartOptions;
     beforeAll(async () => {
-      released = { build: await import(/* @vite-ignore */ pathToFileURL(await buildReleasedNode()).href) };
+      released = { build: await importReleasedNode() };
       held = { ...released, config: { holdFeatureLevel: 3 } };
     }, 120_000);
     const refusalOf = async (id: string) => {
       await cluster.until(() => node(id).failure !== undefined);
-      expect(node(id).failure).toMatchObject({ code: 'PROTOCOL_MISMATCH' });
+      expect([node(id).failure!.code, node(id).running]).toEqual(['PROTOCOL_MISMATCH', undefined]);
       return node(id).failure!.message;
     };
 
@@ -139,6 +138,19 @@ describe.skipIf(lacking(hasReleased(LATEST.commit), 'fetch the full git history 
       expect(await refusalOf('n1')).toMatch(/^Node n2 has hold-feature-level 3\. .* one at a time, or stop all nodes/);
       await restart('n1', released);
       expect([statusOf('n1').current, await cluster.keys('n1')]).toEqual([3, KEYS]);
+    });
+
+    test('a cursor from before the first expiry event resumes, but not with expiries', async () => {
+      await bootstrap(released, released, released);
+      const { cursor } = (await syncedWatcher(cluster, 'n1', { keys: ['a'] })).batches[0]!;
+      await cluster.put('n1', ['a']);
+      for (const id of IDS) await restart(id);
+      expect((await syncedWatcher(cluster, 'n1', { keys: ['a'], cursor })).changes).toHaveLength(1);
+      const early = syncedWatcher(cluster, 'n1', { keys: ['a'], cursor, expiries: true });
+      await expect(early).rejects.toMatchObject({
+        code: 'COMPACTED',
+        message: expect.stringContaining('expiry events'),
+      });
     });
 
     test('a blank node does not join beside a held member (rule 30)', async () => {

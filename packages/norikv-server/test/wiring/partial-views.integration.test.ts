@@ -2,7 +2,6 @@
 import { fromBinary } from '@bufbuild/protobuf';
 import { LIMITS, TransactionViewSchema } from 'norikv-protocol';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test, vi } from 'vitest';
-import { ClusterDirectory } from '../../src/core/cluster/cluster-directory.js';
 import { decodeView } from '../../src/core/requests/view-envelope.js';
 import { PartialViews } from '../../src/core/transact/partial-views.js';
 import { Participant } from '../../src/core/txn/participant.js';
@@ -175,7 +174,7 @@ describe('three leaders', () => {
     expect([await get(rerun, c), await get(rerun, b)]).toEqual([['new'], 'CONFLICT']);
   });
 
-  test('a release that keeps no read sets finds no usable baseline in a partial view (rule 21)', async () => {
+  test('a validation without a view ID finds no usable baseline in a partial view (rule 21)', async () => {
     const { baselines } = fromBinary(
       TransactionViewSchema,
       decodeView(await open(a), nodeOf(a).service.cluster().clusterId).state,
@@ -183,16 +182,6 @@ describe('three leaders', () => {
     const request = { baseline: baselines[0], ranges: [{ start: utf8(a), end: utf8(`${a}z`), groups: [1] }] };
     const validation = await settle(nodeOf(a).parts.txnViews.calls.validate({ ...request, timeoutMs: 1_000 }));
     expect([baselines.length, validation.conflict?.cause]).toEqual([1, 'unknown']);
-  });
-
-  test('beside such a release, a view has the baselines of all leaders', async () => {
-    const spy = vi.spyOn(ClusterDirectory.prototype, 'allHaveRevision');
-    expect(nodeOf(a).parts.cluster.allHaveRevision(1)).toBe(true);
-    const directory = spy.mock.contexts[0];
-    vi.spyOn(directory.seen.get(cluster.leaderOf(b)).descriptor, 'revision', 'get').mockReturnValue(undefined);
-    const view = await open(a);
-    await write(b);
-    expect(await get(view, b)).toBe('CONFLICT');
   });
 
   test('a far node costs the transactions of the others nothing', async () => {

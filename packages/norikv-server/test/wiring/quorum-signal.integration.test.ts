@@ -93,8 +93,13 @@ test('long links cause no lasting alarm', async () => {
   await start();
   cluster.wires.quality = { delayMaxMs: 200 };
   await run(10_000);
-  record();
-  await expectOnly([], 10_000);
+  // The delays are random, so a single probe may be late.
+  let before = [];
+  for (let step = 0; step < 28; step++) {
+    await run(500);
+    expect(lost().filter((id) => before.includes(id))).toEqual([]);
+    before = lost();
+  }
 });
 
 test('an outage of all links is reported until it ends, and again as quickly', async () => {

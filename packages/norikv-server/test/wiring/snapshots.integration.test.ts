@@ -2,9 +2,11 @@
 
 import { Rng } from 'nori-testkit';
 import { afterEach, describe, expect, test, vi } from 'vitest';
+import { lacking } from '../../../../test/support/prerequisites.js';
 import { snapshotConditions } from '../../src/core/monitoring/snapshot-checks.js';
 import { decodeView, encodeView } from '../../src/core/requests/view-envelope.js';
 import { SnapshotScans } from '../../src/core/snapshots/snapshot-scans.js';
+import { hasReleased, importReleasedNode, LATEST } from '../cluster/released-build.js';
 import { text, utf8, write } from '../core/fixture.js';
 import { deleteOf, putOf, touchOf } from '../core/txns.js';
 import { GROUPS, SnapshotCluster } from './snapshot-cluster.js';
@@ -254,20 +256,26 @@ describe.each(['spread', 'gather'])('with %s leaders', (placement) => {
   });
 });
 
-test('a long scan keeps the keys that an upgraded group removes before its first expiry event', async () => {
-  c = new SnapshotCluster(3, GROUPS.length, { leaderPlacement: 'spread' });
-  c.running = ['n1', 'n2', 'n3'];
-  await c.bootstrap({ n3: { config: { holdFeatureLevel: 7 } } });
-  await c.write(KEYS.map((key) => putOf(key, 'old', 30_000)));
-  const released = c.start('n3', { disk: c.nodes.n3.kill() });
-  await c.until(() => isReady(released));
-  await c.pass(5000);
-  const view = await c.open();
-  await c.pass(30_000);
-  const deletion = { ...deleteOf(KEYS.at(-1)), value: utf8(''), ttlMs: 0, ifAbsent: false };
-  await c.settle(write(c.nodes.n1.forwarder, [deletion, deletion]));
-  for (const via of c.running) expect(await c.scan(view, { limit: 2 }, via)).toEqual(OLD);
-});
+test.skipIf(lacking(hasReleased(LATEST.commit), 'fetch the full git history'))(
+  'a long scan keeps the keys that an upgraded group removes before its first expiry event',
+  async () => {
+    c = new SnapshotCluster(3, GROUPS.length, { leaderPlacement: 'spread' });
+    c.running = ['n1', 'n2', 'n3'];
+    const released = { build: await importReleasedNode() };
+    await c.bootstrap({ n1: released, n2: released, n3: released });
+    await c.write(KEYS.map((key) => putOf(key, 'old', 30_000)));
+    for (const id of c.running) {
+      const upgraded = c.start(id, { disk: c.nodes[id].kill() });
+      await c.until(() => isReady(upgraded));
+    }
+    await c.pass(5000);
+    const view = await c.open();
+    await c.pass(30_000);
+    const deletion = { ...deleteOf(KEYS.at(-1)), value: utf8(''), ttlMs: 0, ifAbsent: false };
+    await c.settle(write(c.nodes.n1.forwarder, [deletion, deletion]));
+    for (const via of c.running) expect(await c.scan(view, { limit: 2 }, via)).toEqual(OLD);
+  },
+);
 
 test('a long scan stays on the pinners if the local replicas may have compacted expired keys', async () => {
   await launch('gather');

@@ -88,7 +88,6 @@ test('a cursor from before the seal, or from another history, gets COMPACTED (ru
       await expect(syncedWatcher(cluster, 'n1', { ...query, cursor })).rejects.toMatchObject(COMPACTED);
     }
   }
-  await expect(resume(cluster, { ...ALL, expiries: true }, watchers[0])).rejects.toMatchObject(COMPACTED);
 });
 
 test('the last cursor still resumes after a power loss (rule 23)', async () => {

@@ -1,7 +1,5 @@
 // Whom contended callback transactions delay (docs/rules.md, 21), on a real node in virtual time.
 import { afterAll, afterEach, beforeAll, describe, expect, test, vi } from 'vitest';
-import { ClusterDirectory } from '../../src/core/cluster/cluster-directory.js';
-import { LEADER_QUEUES_REVISION } from '../../src/domain/cluster/node-descriptor.js';
 import { utf8 } from '../core/fixture.js';
 import { TransactCluster } from './transact-cluster.js';
 
@@ -204,15 +202,6 @@ describe('contending transactions that first read a key of another leader', () =
     const calls = queueCalls();
     for (const id of ['n1', 'n2', 'n3']) expect((await update([id], getBoth, 100)).most).toBe(1);
     expect(calls.flat()).toEqual([]);
-  });
-
-  test('queue on their opening member beside a release that has no queues for its peers', async () => {
-    vi.spyOn(ClusterDirectory.prototype, 'allHaveRevision').mockImplementation((it) => it < LEADER_QUEUES_REVISION);
-    const enters = Object.values(nodes.nodes).map(({ parts }) => vi.spyOn(parts.txnViews.calls, 'enter'));
-    const announcements = Object.values(nodes.nodes).map(({ parts }) => vi.spyOn(parts.txnViews.calls, 'announce'));
-    for (const announce of announcements) announce.mockResolvedValue(undefined);
-    expect((await update(new Array(6).fill('n1'), getBoth)).most).toBeLessThan(10);
-    expect(enters.flatMap(({ mock }) => mock.calls)).toEqual([]);
   });
 
   test('commit without permits if the calls to their queue fail', async () => {

@@ -30,9 +30,6 @@ test('only the watches that ask get expiries, live and from a cursor', async () 
   const { cursor } = asking.batches[0]!;
   expect((await syncedWatcher(cluster, 'n3', { keys: [key], cursor })).changes).toEqual(plain.changes);
   expect((await syncedWatcher(cluster, 'n3', { keys: [key], cursor, expiries: true })).changes).toEqual(asking.changes);
-
-  const early = syncedWatcher(cluster, 'n1', { keys: [key], cursor: plain.batches[0]!.cursor, expiries: true });
-  await expect(early).rejects.toMatchObject({ code: 'COMPACTED', message: expect.stringContaining('expiry events') });
 });
 
 test('late sweeps clear synced for watches with expiries, which still get their first cursor', async () => {

@@ -12,12 +12,11 @@ import {
   type Response,
   WORK_TIMEOUT_MS,
 } from '../../adapters/backup/messages.js';
-import { BASE_RELEASE } from '../../domain/cluster/features.js';
 import { hostOf } from '../../domain/cluster/hosts.js';
 import { NodeError } from '../../domain/node-error.js';
 import { asSentence } from '../../domain/punctuation.js';
 import type { BackupSource } from '../../ports/backup.js';
-import { callService } from '../admin.js';
+import { callService, notANode } from '../admin.js';
 import { isCredentialFailure, isHandshakeFailure } from '../connection.js';
 import type { SessionOptions } from '../session.js';
 
@@ -297,8 +296,7 @@ const mostTelling = (failures: readonly unknown[]): unknown =>
 
 const toNodeError = (address: string, cause: ConnectError, timeoutMs: number): NodeError => {
   if (cause.code === Code.Unimplemented) {
-    const message = `${address} is not the client port of a node, or runs a release before ${BASE_RELEASE}. Check --endpoints.`;
-    return new EndpointError('UNIMPLEMENTED', message, { cause });
+    return new EndpointError('UNIMPLEMENTED', notANode(address), { cause });
   }
   const [detail] = cause.findDetails(ErrorDetailSchema);
   if (detail !== undefined) {

@@ -13,6 +13,8 @@ import { PeriodicTask, type PeriodicTaskDependencies } from './periodic-task.js'
 const INTERVAL_MS = 250;
 /** The member may be stopping for its own upgrade, or have just started without its hold. */
 const REFUSAL_DELAY_MS = 3_000;
+/** By then a node that reaches a quorum has raised the level, or has been refused. */
+export const VERDICT_MS: number = 3 * REFUSAL_DELAY_MS;
 /** After a full stop, the nodes do not start at the same moment. */
 const ABSENCE_DELAY_MS = 10_000;
 

@@ -5,6 +5,7 @@
 import { REPLICATION_FACTOR } from '../../domain/cluster/groups.js';
 import { hostOf, isMainWorker, workerNumberOf } from '../../domain/cluster/hosts.js';
 import { asSentence } from '../../domain/punctuation.js';
+import { BELOW_BASE_LEVEL } from '../meta/base-level.js';
 import { describeJump, describeSkew } from '../time/clock-reporter.js';
 import { backupConditions } from './backup-checks.js';
 import type { Condition } from './condition.js';
@@ -198,7 +199,9 @@ const writesRefused: Check = ({ refusals, isFenced, replacedBy = [] }) =>
     message: `This node is not ready: ${asSentence(reason)}`,
     advice: isFenced
       ? 'Finish the recovery: when norikv recover has stored its backup, stop this cluster and run norikv restore.'
-      : 'Other nodes continue to serve the groups that they lead.',
+      : reason === BELOW_BASE_LEVEL
+        ? 'Start the remaining nodes with this release. The others wait briefly for them, and then continue.'
+        : 'Other nodes continue to serve the groups that they lead.',
   }));
 
 const lowDiskSpace: Check = ({ isDiskFull, groupCount, replication, measures: { diskBytes, diskFreeBytes } }) => {

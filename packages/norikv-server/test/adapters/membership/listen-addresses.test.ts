@@ -47,7 +47,7 @@ test('no port is opened more widely without tokens, or for nodes that share a ma
     await listening({ ...DEBIAN, 'db2.internal': '127.0.1.2' }),
     await listening(DEBIAN, { join: 'db1.internal:7449,db1.internal:7459' }),
     await listening(DEBIAN, { join: 'db1.internal:7449' }, 'laptop'),
-    await listening(DEBIAN, { join: undefined }),
+    await listening(DEBIAN, { join: [] }),
     await listening(DEBIAN, { 'gossip-addr': 'localhost:7449' }),
   ]).toEqual(new Array(7).fill('unchanged'));
 });

@@ -155,7 +155,7 @@ test('a descriptor keeps its bytes, and within its limit never claims a quorum b
   const successors = [NEXT, LATER].map((clusterId, at) => ({ clusterId, isOverruled: at === 1 }));
   const succession = { awaitsQuorum: true, isReplaced: true, successors };
   const bytes = encodeDescriptor(descriptorOf(OWN, succession));
-  expect(Buffer.from(bytes.subarray(-21)).toString('hex')).toBe('020302222222222222000000333333333333000101');
+  expect(Buffer.from(bytes.subarray(-21)).toString('hex')).toBe('030302222222222222000000333333333333000101');
   expect(decodeDescriptor(bytes)).toMatchObject(succession);
   const baseBytes = encodeDescriptor(descriptorOf(OWN)).length + 1;
   for (let spare = 0; spare < 25; spare++) {

@@ -22,7 +22,6 @@ let cluster: StoreCluster;
 let hosts = [];
 let parts = new Map();
 let beforeCall = () => {};
-let levelRefusal: string | undefined;
 
 const fail = () => Promise.reject(new NodeError('UNAVAILABLE', 'The node is down.'));
 
@@ -36,7 +35,6 @@ const serve = (nodeId) => {
     ...{ peers: { nodeId, membersOf: () => hosts }, calls: { call }, nowMs: () => 0, bytesPerSecond: MIB },
     ...{ clock: cluster.clock, meter: noopMeter, logger: silentLogger, random: () => rng.next() },
     leaders: locatorOf(ALONE, cluster.node(nodeId).log, cluster.clock),
-    levelRefusal: () => levelRefusal,
     isDamaged: (group) => repair.isDamaged(group),
     isSuspect: (group) => repair.isSuspect(group),
     isEmptying: (group) => emptier.isEmptying(group),
@@ -76,7 +74,7 @@ const obstacleOf = (nodeId) => parts.get(nodeId).emptier.status()[0]?.reason;
 
 const start = async (count = 3, settings = {}) => {
   hosts = Array.from({ length: count }, (_, i) => `n${i + 1}`);
-  [cluster, parts, beforeCall, levelRefusal] = [new StoreCluster(() => hosts), new Map(), () => {}, undefined];
+  [cluster, parts, beforeCall] = [new StoreCluster(() => hosts), new Map(), () => {}];
   cluster.settings = settings;
   await cluster.start(...hosts);
   hosts.forEach(serve);
@@ -137,7 +135,6 @@ test.each([
   ['another replica is silent', () => (beforeCall = (_, to) => to === 'n2' && fail()), 'node n2 does not respond'],
   ['another replica has diverged', () => parts.get('n2').repair.setDiverged(GROUP, true), 'node n2 is damaged'],
   ['another replica is cut off from the leader', () => cluster.network.disconnect('n1', 'n2'), 'node n2 is behind'],
-  ['a member is too old', () => (levelRefusal = 'Upgrade n2.'), 'Upgrade n2.'],
   [
     'the reports are old',
     () => (beforeCall = ({ kind }) => kind === 'report' && sleep(cluster.clock, 6000)),
@@ -178,10 +175,10 @@ test('a replica keeps its keys if the snapshot would not fit without them either
 
 test('a replica that is emptied after a long wait copies without its backoff', async () => {
   await start();
-  levelRefusal = 'The level is held.';
+  beforeCall = ({ kind }, to) => kind === 'report' && to === 'n2' && fail();
   await needCopy('n3');
   await cluster.pass(60_000);
-  levelRefusal = undefined;
+  beforeCall = () => {};
   await until(() => isEmptied('n3'));
   await cluster.pass(5000);
   expect(isHealed('n3')).toBe(true);

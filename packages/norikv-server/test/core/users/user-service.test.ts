@@ -6,6 +6,7 @@ import { MetaClient } from '../../../src/core/meta/meta-client.js';
 import { MetaGroup } from '../../../src/core/meta/meta-group.js';
 import { UserService } from '../../../src/core/users/user-service.js';
 import { capabilitiesOf } from '../../../src/domain/cluster/capabilities.js';
+import { FEATURE_LEVEL } from '../../../src/domain/cluster/features.js';
 import { votersOnly } from '../../../src/domain/cluster/group-config.js';
 import { META_GROUP } from '../../../src/domain/cluster/groups.js';
 import { encodeMetaCommand } from '../../../src/domain/cluster/meta-command.js';
@@ -17,6 +18,7 @@ import { add, bootstrapCommands, token } from '../../domain/users/samples.js';
 import { ALONE, locatorOf } from '../fixture.js';
 
 const NEW = capabilitiesOf('0.1.0');
+const RAISE = { type: 'raise-level', level: FEATURE_LEVEL } as const;
 const ADD_SHOP = { expectedRevision: 0, changeId: 1, change: add('shop', [token(1, 0)]) };
 
 const start = async (members = [NEW], stored?: Uint8Array) => {
@@ -33,7 +35,8 @@ const start = async (members = [NEW], stored?: Uint8Array) => {
     meta.advance(META_GROUP, { ...position, config: votersOnly([1]) });
     return result;
   };
-  if (stored === undefined) for (const command of bootstrapCommands(...members)) apply(encodeMetaCommand(command));
+  if (stored === undefined)
+    for (const command of [...bootstrapCommands(...members), RAISE]) apply(encodeMetaCommand(command));
   const log = {
     propose: ([proposal]: readonly ProposedEntry[]) => {
       node.entries++;

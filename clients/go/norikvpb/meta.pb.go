@@ -193,7 +193,7 @@ type ClusterView struct {
 	// position in `stores`, or 0 if unknown.
 	ShardReplicas []uint32 `protobuf:"varint,11,rep,packed,name=shard_replicas,json=shardReplicas,proto3" json:"shard_replicas,omitempty"`
 	// What the sending node understands. From 1 on: transactions and watch. From 2 on: expiry events, puts that keep
-	// the expiry, and lock queues. From 3 on: views.
+	// the expiry, and lock queues. From 3 on: views. From 4 on: it serves beside no member before 0.7.0.
 	ProtocolRevision uint32 `protobuf:"varint,12,opt,name=protocol_revision,json=protocolRevision,proto3" json:"protocol_revision,omitempty"`
 	unknownFields    protoimpl.UnknownFields
 	sizeCache        protoimpl.SizeCache

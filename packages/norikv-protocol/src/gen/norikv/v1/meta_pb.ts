@@ -131,7 +131,7 @@ export type ClusterView = Message<"norikv.v1.ClusterView"> & {
 
   /**
    * What the sending node understands. From 1 on: transactions and watch. From 2 on: expiry events, puts that keep
-   * the expiry, and lock queues. From 3 on: views.
+   * the expiry, and lock queues. From 3 on: views. From 4 on: it serves beside no member before 0.7.0.
    *
    * @generated from field: uint32 protocol_revision = 12;
    */

@@ -178,7 +178,7 @@ export class ResultReader {
   term = 0;
   /** 0 if the row has no version. */
   index = 0;
-  /** When the key that a get has found expires, in Unix milliseconds. 0: never, or the node is too old to report it. */
+  /** When the key that a get has found expires, in Unix milliseconds. 0: never. */
   expiresAtMs = 0;
 
   /** Starts reading a frame that has passed {@link validateResultFrame}. */

@@ -39,9 +39,14 @@ func TTL(ttl time.Duration) PutOption {
 			return invalid("The time to live is %v; it must be at least 1ms, and whole milliseconds below 1s. "+
 				"Give a number its unit, as in 3600*time.Second", ttl)
 		}
-		if r.persists, r.ttlMs = ttl == NoExpiry, 0; !r.persists {
-			r.ttlMs = uint64(ttl.Milliseconds())
+		var ttlMs uint64
+		if ttl != NoExpiry {
+			ttlMs = uint64(ttl.Milliseconds())
 		}
+		if r.hasTTLOption() && r.ttlMs != ttlMs {
+			return invalid("TTL is given twice, with different values; pass only one")
+		}
+		r.persists, r.ttlMs = ttl == NoExpiry, ttlMs
 		return nil
 	})
 }

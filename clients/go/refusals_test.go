@@ -21,6 +21,7 @@ var (
 		{nil}, {IfVersion(Version{})}, {IfVersion(Version{1, 1}), IfVersion(Version{1, 2})},
 		{IfAbsent(), IfVersion(Version{1, 1})}, {TTL(0)}, {TTL(-time.Hour)}, {TTL(3600)}, {TTL(3_600_000)},
 		{TTL(time.Hour), KeepTTL()}, {TTL(NoExpiry), KeepTTL()}, {MaxAttempts(0)},
+		{TTL(time.Hour), TTL(time.Minute)}, {TTL(NoExpiry), TTL(time.Hour)}, {TTL(time.Hour), TTL(NoExpiry)},
 	}
 	wrongArguments = byType(
 		wrongPutOptions,

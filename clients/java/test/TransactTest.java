@@ -131,6 +131,18 @@ final class TransactTest {
     }
   }
 
+  static void aReturnedWriteOrExceptionIsRefused(ScriptedNode node) {
+    node.onRow = TransactTest::serve;
+    try (NoriClient db = builder(node).connect()) {
+      for (Object result : List.of(Delete.of("key"), List.of(Put.of("key", "")), Txn.create(), new Exception())) {
+        says(fails(Code.INVALID_ARGUMENT, db.transactAsync(tx -> {
+          tx.put("debit", "");
+          return result;
+        })), "returned (a write|an exception).*nothing was written");
+      }
+    }
+  }
+
   static void aLazyResultIsRefused(ScriptedNode node) {
     node.onRow = TransactTest::serve;
     List<Function<NoriTransaction, Object>> forms = List.of(tx -> Stream.of("credit").peek(tx::delete),
@@ -166,7 +178,7 @@ final class TransactTest {
         check(db.transactWithVersions(tx -> {
           tx.increment("hits");
           tx.put("debit", "");
-          return fails(Code.INVALID_ARGUMENT, () -> use.accept(tx));
+          return fails(Code.INVALID_ARGUMENT, () -> use.accept(tx)).code();
         }).version("debit").isPresent(), "the function may catch it on its own thread");
       }
     }

@@ -228,6 +228,8 @@ class TransactTest(ViewsTest):
             tx.delete(self.a)
 
         self.assertRaisesRegex(TypeError, "cannot await", self.db.transact, coroutine)
+        self.assertRaisesRegex(TypeError, "returned a write", self.db.transact, lambda tx: [norikv.Delete(self.a)])
+        self.assertRaisesRegex(TypeError, "returned an exception", self.db.transact, lambda tx: KeyError())
         self.assertRaisesRegex(TypeError, "generator", self.db.transact, lambda tx: tx.scan())
         self.assertRaisesRegex(InvalidArgumentError, "after its", self.db.transact(lambda tx: tx).get, self.a)
 

@@ -43,7 +43,8 @@ class ValuesTest(unittest.TestCase):
             ({"roles": {"admin"}}, "$.roles has the type set"),
             ([Decimal("0.1")], "$[0] has the type Decimal"),
             ({"votes": {"1": 5, 1: 1}}, 'two keys of $.votes become "1"'),
-            ({None: 1, "null": 2}, 'two keys of $ become "null"'),
+            ({None: 1}, "a key of $ is None"),
+            ([{True: 1}], "a key of $[0] is True"),
             ({1e22: 1, "1e+22": 2}, "two keys of $"),
             ({(1, 2): 1}, "a key of $ has the type tuple"),
         ):
@@ -51,6 +52,7 @@ class ValuesTest(unittest.TestCase):
                 to_json("a", value)
             self.assertIn(expected, caught.exception.message)
         self.assertEqual(to_json("a", [{1: 2}, {"1": 2}]), b'[{"1":2},{"1":2}]')
+        self.assertEqual(to_json("a", {"null": 1, 0: 2}), b'{"null":1,"0":2}')
 
     def test_numbers_beyond_int_and_float_are_written_back(self) -> None:
         text = b'{"a":[%s,-1.5E+400,0.5,12345678901234567890]}' % (b"9" * 5000)
@@ -62,7 +64,7 @@ class ValuesTest(unittest.TestCase):
     def test_both_encoders_agree(self) -> None:
         def draw(depth: int) -> Any:
             items = [draw(depth - 1) for _ in range(rng.randrange(4) if depth else 0)]
-            keys = rng.sample(["a", 'é"\n', "", 7, -0.5, False, None], len(items))
+            keys = rng.sample(["a", 'é"\n', "", 7, -0.5], len(items))
             scalars = [None, True, rng.getrandbits(80) - 2**79, rng.uniform(-1, 1) * 1e30, "\0😀"]
             return rng.choice([items, tuple(items), dict(zip(keys, items)), rng.choice(scalars)])
 

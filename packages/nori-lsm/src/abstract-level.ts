@@ -29,14 +29,22 @@ import type { Bytes } from './base/bytes.js';
 import type { CallShape } from './base/call-shapes.js';
 import type { LsmError } from './base/errors.js';
 import { rangeOf } from './base/key-range.js';
-import { checkOptions } from './base/option-check.js';
+import { checkOptions, checkSnapshot } from './base/option-check.js';
 import type { LsmOptions } from './base/options.js';
 import type { Snapshot } from './base/read-types.js';
 import type { BatchOperation, WriteOptions } from './base/write-types.js';
 import { LevelChainedBatch } from './level-adapter/chained-batch.js';
 import type { Format, Stored } from './level-adapter/encoding.js';
 import { decode, keyOf, ownArgument, ownBytes, ownOperations } from './level-adapter/encoding.js';
-import { checkClear, checkSublevel, checkValue, guardSublevel, writeRefusal } from './level-adapter/guarded-level.js';
+import { guardEncoding } from './level-adapter/guarded-encoding.js';
+import {
+  checkClear,
+  checkDelete,
+  checkSublevel,
+  checkValue,
+  guardSublevel,
+  writeRefusal,
+} from './level-adapter/guarded-level.js';
 import { asLevelSync, levelError, levelErrorOf } from './level-adapter/level-error.js';
 import { LevelIterator, type LevelIteratorOptions, type LevelRange } from './level-adapter/level-iterator.js';
 import {
@@ -198,6 +206,10 @@ export class NoriLevel<KDefault = string, VDefault = string> extends AbstractLev
       };
       Object.defineProperty(NoriLevel.prototype, name, { value, writable: true, configurable: true });
     }
+    for (const name of ['keyEncoding', 'valueEncoding'] as const) {
+      const value = guardEncoding(AbstractLevel.prototype[name]);
+      Object.defineProperty(NoriLevel.prototype, name, { value, writable: true, configurable: true });
+    }
   }
 
   /** @param location the directory; created if missing */
@@ -355,6 +367,7 @@ export class NoriLevel<KDefault = string, VDefault = string> extends AbstractLev
 
   /** Refuses unknown options, which abstract-level passes through. */
   #check(options: object, call: CallShape): void {
+    checkSnapshot(options);
     if (unknownName(options, call.names) === undefined) return;
     checkOptions(options, { ...call, names: new Set([...call.names, ...this.#extraOptions]) });
   }
@@ -467,6 +480,7 @@ export class NoriLevel<KDefault = string, VDefault = string> extends AbstractLev
   /** @internal */
   _del(key: Stored, options: NoriLevelWriteOptions): Promise<void> {
     this.#checkWrite(options);
+    checkDelete(options);
     return this.#writes.of(this.lsm.delete(keyOf(key), writeOptions(options)));
   }
 
@@ -474,6 +488,8 @@ export class NoriLevel<KDefault = string, VDefault = string> extends AbstractLev
   _batch(operations: readonly PrivateOperation[], options: NoriLevelWriteOptions): Promise<void> {
     this.#checkWrite(options);
     operations.forEach(this.#checkWrite);
+    // abstract-level copies the batch's options into each operation.
+    for (const each of operations) if (each.type === 'del' && each.ttlMs !== options.ttlMs) checkDelete(each);
     const batch = operations.map(
       ({ type, key, value, ttlMs }): BatchOperation => (type === 'del' ? deletionOf(key) : putOf(key, value, ttlMs)),
     );

@@ -320,7 +320,7 @@ export abstract class KeyedStore {
   }
 
   /** Deletes a key, which need not exist. Accepts the same conditions as {@link put}. */
-  delete(key: Bytes, options?: ConditionalWriteOptions, extra?: never): Promise<void> {
+  delete(key: Bytes, options?: Omit<ConditionalWriteOptions, 'ttlMs'>, extra?: never): Promise<void> {
     try {
       this.#assertOpen();
       const stored = this.#scope.keys.toStored(checkedKey(key));
@@ -334,10 +334,11 @@ export abstract class KeyedStore {
 
   /**
    * Deletes all keys in a range by writing one range tombstone, so the cost does not depend on the range's size.
-   * Compaction frees the space, and drops fully covered tables without reading them. `{ gte: '' }` deletes everything.
+   * Compaction frees the space, and drops fully covered tables without reading them.
+   * `{ gte: new Uint8Array(0) }` deletes everything.
    * @throws LsmError `LSM_INVALID_ARGUMENT` if no bound is given, or one is undefined, or the prefix is empty
    */
-  deleteRange(range: KeyBounds, options?: WriteOptions): Promise<void> {
+  deleteRange(range: KeyBounds, options?: Omit<WriteOptions, 'ttlMs'>): Promise<void> {
     try {
       this.#assertOpen();
       checkRange(range, DELETED_RANGE);

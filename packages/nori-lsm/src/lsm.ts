@@ -378,7 +378,7 @@ export class Lsm extends KeyedStore {
     scope.isDropped = true;
     try {
       await database.settled();
-      await database.ingest([], { replace: { gte: '' } }, scope, { removedKeyspaces: [id] });
+      await database.ingest([], { replace: { gte: new Uint8Array(0) } }, scope, { removedKeyspaces: [id] });
     } finally {
       if (database.versions.manifest.state.keyspaces.has(id)) await this.#undoDrop(scope).catch(() => {});
       else database.keyspaces.forget(scope);

@@ -290,7 +290,7 @@ test('exported and ingested tables hold unencoded keys', async () => {
   expect(text(copy.getSync('user010'))).toBe('10');
   await db.ingest(paths);
   expect(Object.keys(entriesOf(db)).length).toBe(89);
-  await copy.ingest(paths.slice(0, 1), { replace: { gte: '' } });
+  await copy.ingest(paths.slice(0, 1), { replace: { gte: new Uint8Array(0) } });
   expect(Object.keys(entriesOf(users)).length).toBe(99);
 
   // In the default keyspace, keys that start with 0xff are encoded too.

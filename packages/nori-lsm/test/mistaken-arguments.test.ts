@@ -43,3 +43,51 @@ test('Lsm refuses a surplus argument, an undefined keyspace, and an undefined en
     expect([...lsm.scanSync({ ...range, as: 'text' })]).toEqual([['a', 'old']]);
   }
 });
+
+test.each([
+  ['a database', (level) => level],
+  ['a sublevel', (level) => level.sublevel('s')],
+])('%s refuses a missing bound, a TTL of a delete, and data that its encoding would lose', async (_, select) => {
+  const db = select(await open());
+  await db.put('a', 'old');
+  const del = { type: 'del', key: 'a' };
+  const mistakes = [
+    ['is empty', () => db.clear({ gte: '' })],
+    ['is empty', () => db.clear({ gt: Buffer.alloc(0), lt: '~' })],
+    ['undefined', () => db.keys({ gte: 'a', lt: undefined })],
+    ['undefined', () => db.values({ gt: null })],
+    ['undefined', () => db.iterator({ lte: undefined, keyEncoding: 'json' })],
+    ['snapshot', () => db.get('a', { snapshot: undefined })],
+    ['snapshot', () => db.keys({ snapshot: undefined })],
+    ['ttlMs', () => db.del('a', { ttlMs: 5000 })],
+    ['ttlMs', () => db.batch([{ ...del, ttlMs: 5000 }])],
+    ['ttlMs', () => db.batch().del('a', { ttlMs: 5000 }).write()],
+    ['an object', () => db.put('a', { n: 1 })],
+    ['an object', () => db.put({ id: 1 }, 'new')],
+    ['an object', () => db.batch([{ type: 'put', key: 'a', value: [{}] }])],
+    ['an object', () => db.batch().put('a', {}, { valueEncoding: 'buffer' })],
+    ['Set', () => db.put('a', { roles: new Set('x') }, { valueEncoding: 'json' })],
+    ['Map', () => db.put('a', new Map([[1, 2]]), { valueEncoding: 'json' })],
+  ];
+  for (const [message, call] of mistakes) await expect(async () => call(), String(call)).rejects.toThrow(message);
+  expect(await db.iterator().all()).toEqual([['a', 'old']]);
+  await db.batch([del, { type: 'put', key: 'b', value: [1], valueEncoding: 'json' }], { ttlMs: 60_000 });
+  expect(await db.iterator().all()).toEqual([['b', '[1]']]);
+});
+
+test('Lsm refuses an empty lower bound or a TTL of a delete, and an undefined snapshot', async () => {
+  const { lsm } = await open();
+  await lsm.put('a', 'old');
+  const mistakes = [
+    ['is empty', () => lsm.deleteRange({ gte: '' })],
+    ['is empty', () => lsm.batch([{ type: 'deleteRange', gt: '', lt: '~' }])],
+    ['is empty', () => lsm.ingest([], { replace: { gte: '' } })],
+    ['ttlMs', () => lsm.delete('a', { ttlMs: 5000 })],
+    ['ttlMs', () => lsm.deleteRange({ prefix: 'a' }, { ttlMs: 5000 })],
+    ['ttlMs', () => lsm.batch([{ type: 'delete', key: 'a', ttlMs: 5000 }])],
+    ['snapshot', () => lsm.get('a', { snapshot: undefined })],
+    ['snapshot', () => lsm.scan({ snapshot: undefined })],
+  ];
+  for (const [message, call] of mistakes) await expect(async () => call(), String(call)).rejects.toThrow(message);
+  expect(await lsm.getString('a')).toBe('old');
+});

@@ -52,6 +52,7 @@ test('an abort during name resolution ends the join, and the seed is not contact
 
 test('no seed is contacted if one is invalid', async () => {
   const [a, b] = [await start('a'), await start('b')];
+  await expect(b.leave('a')).rejects.toThrow('takes no argument');
   await expect(b.join([a.address, 'nonsense'])).rejects.toMatchObject({ code: 'SWIM_INVALID_OPTION' });
   await moment();
   expect(b.members()).toHaveLength(1);

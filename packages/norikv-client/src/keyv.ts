@@ -128,7 +128,8 @@ export class KeyvNori extends EventEmitter {
     return (await this.get(key)) !== undefined;
   }
 
-  async delete(key: string): Promise<boolean> {
+  async delete(key: string, extra?: never): Promise<boolean> {
+    if (extra !== undefined) throw invalidArgument('delete takes one key, so nothing was deleted. Use deleteMany');
     const { stored } = this.#locate(key);
     return this.#write(key, async (client, signal) => (await client.delete(stored, { signal })).deleted);
   }

@@ -17,16 +17,17 @@ def encode(value: object) -> bytes:
     try:
         text = _ENCODER.encode(value)
         if _CONVERTED_NAME.search(text):
-            json.loads(text, object_pairs_hook=_check_unique)
+            json.loads(text, object_pairs_hook=_check_names)
     except (TypeError, ValueError):
         text = _encode_at(value, "$", set())
     # A lone surrogate becomes its JSON escape.
     return text.encode(errors="backslashreplace")
 
 
-def _check_unique(members: list[tuple[str, object]]) -> None:
-    if len(dict(members)) < len(members):
-        raise ValueError("a name occurs twice")
+def _check_names(members: list[tuple[str, object]]) -> None:
+    names = dict(members).keys()
+    if len(names) < len(members) or names & {"true", "false", "null"}:
+        raise ValueError("only the slow encoder can tell whether these names are valid")
 
 
 def _encode_at(value: object, path: str, parents: set[int]) -> str:
@@ -39,6 +40,8 @@ def _encode_at(value: object, path: str, parents: set[int]) -> str:
     if isinstance(value, dict):
         members: dict[str, str] = {}
         for key, member in value.items():
+            if key is None or isinstance(key, bool):
+                raise ValueError(f"a key of {path} is {key}; use only str keys, as a read returns them")
             name = key if isinstance(key, str) else _encode_scalar(key, f"a key of {path}")
             text = _ENCODER.encode(name)
             if text in members:

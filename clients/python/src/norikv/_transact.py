@@ -9,7 +9,7 @@ import time
 from collections.abc import Callable, Iterable, Iterator
 from concurrent.futures import Future
 from types import AsyncGeneratorType, CoroutineType, GeneratorType
-from typing import Any, Optional, Union, cast
+from typing import Any, Optional, Union, cast, get_args
 
 from ._arguments import to_flag
 from ._errors import ConflictError, DeadlineExceededError, InvalidArgumentError, NoriError, copy_error, error
@@ -224,8 +224,12 @@ class Run(Notifier):
         elif inspect.isawaitable(result):
             remedy = "The blocking client cannot await; use def, or norikv.connect"
             self.fail_unfinished("returned an awaitable", remedy)
+        elif isinstance(result, BaseException):
+            self.fail_unfinished("returned an exception", "Raise it instead")
         for each in (result, *items_of(result)):
-            if isinstance(each, CoroutineType) and inspect.getcoroutinestate(each) == inspect.CORO_CREATED:
+            if isinstance(each, get_args(Write)):
+                self.fail_unfinished("returned a write", "Write through tx, as with tx.put(…)")
+            elif isinstance(each, CoroutineType) and inspect.getcoroutinestate(each) == inspect.CORO_CREATED:
                 each.close()
                 self.fail_unfinished("returned a coroutine that was never awaited", "Await it inside")
             elif isinstance(each, threading.Thread) and each.is_alive():

@@ -112,7 +112,7 @@ export const PUT: CallShape<keyof ConditionalWriteOptions> = {
   names: namesOf({ ...WRITE, ...CONDITIONS }),
 };
 
-export const DELETE: CallShape = { ...PUT, title: 'delete' };
+export const DELETE: CallShape = { title: 'delete', names: namesOf({ durability: true, ...CONDITIONS }) };
 
 export const BATCH: CallShape<keyof WriteOptions> = {
   title: 'batch',
@@ -130,10 +130,7 @@ export const DELETED_RANGE: CallShape = {
   names: namesOf({ ...BOUNDS, type: true, keyspace: true }),
 };
 
-export const DELETE_RANGE: CallShape<keyof WriteOptions> = {
-  title: 'deleteRange',
-  names: namesOf(WRITE),
-};
+export const DELETE_RANGE: CallShape = { title: 'deleteRange', names: namesOf({ durability: true }) };
 
 export const WRITE_BATCH = noOptions('a WriteBatch');
 

@@ -1,6 +1,6 @@
 // Refuses unknown option names, and prefixes that are given without a value.
 import { optionsProblem } from 'nori-observe/option-names';
-import { type CallShape, GET, KEY_OPERATION } from './call-shapes.js';
+import { type CallShape, DELETE, GET, KEY_OPERATION } from './call-shapes.js';
 import { invalid, LsmError } from './errors.js';
 import { boundOf } from './key-range.js';
 import type { KeyBounds } from './read-types.js';
@@ -23,10 +23,16 @@ const checkObject = (options: unknown, { title, names, advice, code }: CallShape
  */
 export const checkRange = (range: KeyBounds, call: CallShape): void => {
   checkObject(range, call);
+  checkSnapshot(range);
   if (!('prefix' in range) || (range.prefix != null && range.prefix.length !== 0)) return;
   // A detached prefix has a message of its own.
   if (range.prefix != null) boundOf(range.prefix);
   throw invalid(`Nothing was read or written: the prefix of ${call.title} is empty or undefined. For none, omit it`);
+};
+
+export const checkSnapshot = (options: object): void => {
+  if ('snapshot' in options && options.snapshot === undefined)
+    throw invalid('Nothing was read or written: snapshot is undefined. For the current state, omit it');
 };
 
 // The next three run once per key. Comparing with literals is several times cheaper than a lookup in `names`.
@@ -37,13 +43,15 @@ export const checkReadOptions = (options: object): void => {
   for (const name in options) if (name !== 'snapshot') isKnown = false;
   // `keys.map(db.get, db)` passes an index.
   if (!isKnown && typeof options !== 'number') checkOptions(options, GET);
+  if (typeof options === 'object') checkSnapshot(options);
 };
 
 /** {@link checkOptions} for a put or delete. */
 export const checkWriteOptions = (options: object, call: CallShape): void => {
   let isKnown = options?.constructor === Object;
   for (const name in options) {
-    if (name !== 'ttlMs' && name !== 'durability' && name !== 'ifVersion' && name !== 'ifAbsent') isKnown = false;
+    if (name === 'ttlMs' ? call === DELETE : name !== 'durability' && name !== 'ifVersion' && name !== 'ifAbsent')
+      isKnown = false;
   }
   if (!isKnown) checkOptions(options, call);
 };

@@ -13,6 +13,7 @@ export interface Snapshot {
 
 /** Options of a read. */
 export interface ReadOptions {
+  /** For the current state, omit it. An undefined one is refused. */
   readonly snapshot?: Snapshot | undefined;
 }
 

@@ -1,7 +1,7 @@
 import { AbstractChainedBatch } from 'abstract-level';
 import type { BatchOperation } from '../base/write-types.js';
 import { ownBytes, type Stored } from './encoding.js';
-import { writeRefusal } from './guarded-level.js';
+import { checkDelete, writeRefusal } from './guarded-level.js';
 import { deletionOf, putOf } from './plain-batch.js';
 
 /** Writes operations atomically. */
@@ -30,6 +30,7 @@ export class LevelChainedBatch<TDatabase, K, V, Options extends object> extends 
   /** @internal */
   _del(key: Stored, options: object): void {
     this.#checkOptions(options);
+    checkDelete(options);
     this.#operations.push(deletionOf(ownBytes(key)));
   }
 

@@ -1,12 +1,17 @@
 // Refuses the arguments that abstract-level would replace by its defaults, on a database and on its sublevels.
 import type { AbstractLevel } from 'abstract-level';
+import { isBytes } from 'nori-io';
 import { invalid } from '../base/errors.js';
 import { BOUND_NAMES } from '../base/key-range.js';
+import { guardEncoding } from './guarded-encoding.js';
 import { levelError, levelErrorOf } from './level-error.js';
 
 type Method = (...call: unknown[]) => unknown;
 type Hooked = { readonly hooks: { readonly prewrite: { readonly noop: boolean } } };
-type Guarded = Record<'put' | 'del' | 'clear' | 'sublevel' | '_assertValidValue', Method>;
+type Guarded = Record<
+  'put' | 'del' | 'clear' | 'sublevel' | '_assertValidValue' | 'keyEncoding' | 'valueEncoding',
+  Method
+>;
 
 const isObject = (options: unknown): options is Readonly<Record<string, unknown>> =>
   typeof options === 'object' && options !== null && !Array.isArray(options);
@@ -21,6 +26,12 @@ export const checkClear = (options: unknown = {}, extra?: unknown): void => {
   if (!isObject(options) || BOUND_NAMES.some((name) => name in options && options[name] == null)) {
     throw levelErrorOf(invalid('Nothing was deleted: clear takes an object whose bounds, if given, have values'));
   }
+  if ([options.gte, options.gt].some((bound) => bound === '' || (isBytes(bound) && bound.length === 0)))
+    throw levelErrorOf(invalid('Nothing was deleted: the lower bound of clear is empty. For none, omit it'));
+};
+
+export const checkDelete = ({ ttlMs }: { readonly ttlMs?: unknown }): void => {
+  if (ttlMs !== undefined) throw levelErrorOf(invalid('Nothing was written: only a put takes ttlMs'));
 };
 
 /** Replaces the check of abstract-level, whose encodings would store a promise as `[object Promise]` or `{}`. */
@@ -53,7 +64,7 @@ export const writeRefusal = (options: unknown, db?: object): Promise<never> | un
 
 /** A sublevel has normalized its arguments by the time it calls the database. */
 export const guardSublevel = <Sublevel extends Pick<AbstractLevel<never>, 'status'>>(sublevel: Sublevel): Sublevel => {
-  const { put, del, clear, sublevel: nested } = sublevel as unknown as Guarded;
+  const { put, del, clear, sublevel: nested, keyEncoding, valueEncoding } = sublevel as unknown as Guarded;
   const guarded: Guarded = {
     put: (...call) => writeRefusal(call[2], sublevel) ?? put.apply(sublevel, call),
     del: (...call) => writeRefusal(call[1], sublevel) ?? del.apply(sublevel, call),
@@ -62,6 +73,8 @@ export const guardSublevel = <Sublevel extends Pick<AbstractLevel<never>, 'statu
       return clear.call(sublevel, options);
     },
     _assertValidValue: checkValue,
+    keyEncoding: guardEncoding(keyEncoding),
+    valueEncoding: guardEncoding(valueEncoding),
     sublevel: (...call) => guardSublevel(nested.apply(sublevel, call) as Sublevel),
   };
   return Object.assign(sublevel, guarded);

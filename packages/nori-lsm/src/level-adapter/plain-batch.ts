@@ -40,7 +40,7 @@ export const plainBatch = (
     if (type === 'put') {
       checkValue(value);
       batch.push(putOf(keyEncoding.encode(key), valueEncoding.encode(value), ttlMs));
-    } else if (type === 'del') batch.push(deletionOf(keyEncoding.encode(key)));
+    } else if (type === 'del' && ttlMs === undefined) batch.push(deletionOf(keyEncoding.encode(key)));
     else return undefined;
   }
   return batch;

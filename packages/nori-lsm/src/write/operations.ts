@@ -25,6 +25,8 @@ import { WriteBatch } from './write-batch.js';
 /** The value of a delete. */
 export const NO_VALUE = new Uint8Array(0);
 
+const TO_DELETE_ALL = 'Use { gte: new Uint8Array(0) } to delete everything';
+
 /** Receives the operations of a batch: a WAL record, or a `WriteBatch`. */
 export interface OperationSink {
   readonly count: number;
@@ -88,7 +90,8 @@ const addKeyOperation = (
     const value = checkedValue(operation.value);
     checkEntrySize(key.length, value.length);
     target.add(KIND_PUT, key, value, expiryOf(operation.ttlMs));
-  } else if (operation.type === 'delete') {
+  } else if ('ttlMs' in operation) throw invalid('Nothing was written: only a put takes ttlMs');
+  else if (operation.type === 'delete') {
     checkEntrySize(key.length, 0);
     target.add(KIND_TOMBSTONE, key, NO_VALUE, 0);
   } else if (operation.type === 'check') checkEntrySize(key.length, 0);
@@ -122,8 +125,10 @@ export const deletedRange = (
   const given = BOUND_NAMES.filter((name) => name in bounds);
   const unset = given.find((name) => bounds[name] === undefined);
   if (unset !== undefined) throw invalid(`Nothing was deleted: the bound ${unset} is undefined. For none, omit it`);
-  if (given.length === 0) {
-    throw invalid("A range delete requires a bound or a prefix. Use { gte: '' } to delete everything");
+  if (given.length === 0) throw invalid(`A range delete requires a bound or a prefix. ${TO_DELETE_ALL}`);
+  // Empty bytes are valid, because a damaged range may begin with them.
+  if (bounds.gte === '' || bounds.gt === '') {
+    throw invalid(`Nothing was deleted: the lower bound is empty. For none, omit it. ${TO_DELETE_ALL}`);
   }
   const range = rangeOf(bounds);
   // An empty upper bound means an empty range here, but "unbounded" in the result.

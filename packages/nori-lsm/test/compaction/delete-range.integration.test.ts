@@ -67,7 +67,7 @@ test('fully covered tables are dropped automatically without being read', async 
   const tables = db.stats().levels.reduce((sum, level) => sum + level.tables, 0);
   const read = db.stats().compactionReadBytes;
   expect(tables).toBeGreaterThan(5);
-  await db.deleteRange({ gte: '' });
+  await db.deleteRange({ gte: new Uint8Array(0) });
   await db.flush();
   await expect.poll(() => db.stats().tableBytes).toBe(0);
   await expect.poll(() => db.stats().rangeTombstones).toBe(0);

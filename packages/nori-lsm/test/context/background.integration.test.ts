@@ -542,7 +542,7 @@ test('a compaction that finds no space gives way to an ingestion that frees it',
     await db.flush();
   }
   await expect.poll(() => db.stats().backgroundError?.code).toBe('LSM_NO_SPACE');
-  await db.ingest([], { replace: { gte: '' } });
+  await db.ingest([], { replace: { gte: new Uint8Array(0) } });
   await expect.poll(() => fs.freeBytes(DIR)).toBeGreaterThan(400_000);
   expect(db.stats().backgroundError).toBeUndefined();
   await db.close();

@@ -63,7 +63,7 @@ test('small runs without close() leave few WAL segments and few sorted runs', as
 });
 
 test.each([
-  ['a range delete', (db) => db.deleteRange({ gte: '' })],
+  ['a range delete', (db) => db.deleteRange({ gte: new Uint8Array(0) })],
   ['point deletes', (db) => db.batch(Array.from(db.keysSync(), (key) => ({ type: 'delete', key })))],
 ])('open frees the space of %s in a run without close()', async (_, deleteAll) => {
   let fs = await runOnce(new MemoryFileSystem(), 'close', (db) => replace(db, 0));

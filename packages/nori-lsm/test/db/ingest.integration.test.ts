@@ -398,7 +398,7 @@ test('a snapshot that is opened while a range is being replaced keeps its view',
   fs.onOperation = ({ path, kind }) => {
     if (kind === 'write' && path.includes('MANIFEST')) snapshot ??= db.snapshot();
   };
-  await db.ingest([table(fs, { a: 'new' })], { replace: { gte: '' } });
+  await db.ingest([table(fs, { a: 'new' })], { replace: { gte: new Uint8Array(0) } });
   fs.onOperation = undefined;
   await settled();
   expect([text(db.getSync('a', { snapshot: snapshot! })), text(db.getSync('a'))]).toEqual(['old', 'new']);

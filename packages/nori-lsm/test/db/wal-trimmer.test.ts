@@ -35,7 +35,7 @@ test('a database that is emptied, compacted and closed takes a few KiB', async (
   const fs = new MemoryFileSystem();
   const db = await open(fs);
   await fill(db, 1000);
-  await db.deleteRange({ gte: '' });
+  await db.deleteRange({ gte: new Uint8Array(0) });
   await db.compact();
   expect((await sizes(fs)).log).toBeLessThan(KIB);
   await db.close();

@@ -101,7 +101,7 @@ test('reclaims WAL space of entries that were deleted before being flushed', asy
   const fs = new MemoryFileSystem();
   const db = await open(fs, { memtableBytes: 1024 * KIB });
   for (let i = 0; i < 500; i++) await db.put(key(i), new Uint8Array(KIB), { durability: 'os' });
-  await db.deleteRange({ gte: '' });
+  await db.deleteRange({ gte: new Uint8Array(0) });
   const logBytes = async (): Promise<number> => {
     let sum = 0;
     for (const name of await fs.readdir(`${DIR}/wal`)) sum += (await fs.stat(`${DIR}/wal/${name}`))?.sizeBytes ?? 0;

@@ -74,12 +74,12 @@ describe('a waiting read returns the state at its call', () => {
   const changes: Record<string, (db: Lsm) => Promise<unknown>> = {
     overwrite: (db) => db.put(keyAt(5), 'new'),
     delete: (db) => db.delete(keyAt(5)),
-    'range deletion': (db) => db.deleteRange({ gte: '' }),
+    'range deletion': (db) => db.deleteRange({ gte: new Uint8Array(0) }),
     ingestion: (db) =>
       db.exportTables('/out', { gte: keyAt(100) }).then(({ tables }) =>
         db.ingest(
           tables.map(({ path }) => path),
-          { replace: { gte: '' } },
+          { replace: { gte: new Uint8Array(0) } },
         ),
       ),
   };
@@ -130,7 +130,7 @@ test('getMany reads 64 keys at a time from one view', async () => {
   const values = db.getMany(keys);
   for (const key of keys) key.fill(0);
   disk.stopHolding();
-  await db.deleteRange({ gte: '' });
+  await db.deleteRange({ gte: new Uint8Array(0) });
   await db.compact();
   // Two keys share a block.
   expect(disk.count).toBe(32);

@@ -61,7 +61,7 @@ test.each(seeds)('returns what ordinary cursors return, seed %i', async (seed) =
         ...rng.pick([{}, { gte: lower }, { gt: lower }]),
         ...rng.pick([{}, { lte: upper }, { lt: upper }]),
         reverse,
-        snapshot: rng.pick(snapshots),
+        ...rng.pick(snapshots.map((snapshot) => snapshot && { snapshot })),
       };
       expect(Array.from(store.keysSync(range), hex)).toEqual(Array.from(store.scanSync(range), ([key]) => hex(key)));
       const options: MergedCursorOptions = {

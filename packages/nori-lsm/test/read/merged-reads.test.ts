@@ -107,7 +107,11 @@ test.each([false, true])('continues in the table when a key block is corrupt (re
   await db.compact();
   const path = (await tablesIn(fs)).sort().at(-1)!.replace('.sst', '.keys');
   flipBit(fs, path, db.stats().keyFiles.bytes >> 1);
-  const options = [undefined, ...snapshots].map((snapshot) => ({ snapshot, reverse, asyncReads: true }));
+  const options = [undefined, ...snapshots].map((snapshot) => ({
+    ...(snapshot && { snapshot }),
+    reverse,
+    asyncReads: true,
+  }));
   const rows = await Promise.all(options.map((each) => drain(db.mergedCursor(prefixes, each))));
   expect(rows).toEqual(options.map((each) => expectedRows(db, prefixes, each)));
   expect(db.stats().keyFiles.discarded).toBe(1);

@@ -25,7 +25,15 @@ export const expectedRows = (
     const [gt, gte, lt, lte] = [options.gt, options.gte, options.lt, options.lte].map(
       (key) => key && joined(prefix, key),
     );
-    const cursor = store.cursor({ ...(prefix.length > 0 && { prefix }), gt, gte, lt, lte, snapshot, showExpired });
+    const cursor = store.cursor({
+      ...(prefix.length > 0 && { prefix }),
+      gt,
+      gte,
+      lt,
+      lte,
+      ...(snapshot && { snapshot }),
+      showExpired,
+    });
     for (; cursor.valid; cursor.next()) {
       const { value, expiresAtMs } = cursor;
       const key = hex(cursor.key.slice(prefix.length));

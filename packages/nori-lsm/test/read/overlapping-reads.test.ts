@@ -151,7 +151,7 @@ describe('a condition whose read is in flight', () => {
   const changes: Record<string, (db: Lsm) => Promise<unknown>> = {
     put: (db) => db.put(key, 'earlier'),
     delete: (db) => db.delete(key),
-    'range delete': (db) => db.deleteRange({ gte: '' }),
+    'range delete': (db) => db.deleteRange({ gte: new Uint8Array(0) }),
     'put that fills the memtable': (db) =>
       Promise.all([db.put(key, 'earlier'), ...[1, 2, 3].map((i) => db.put(`large ${i}`, new Uint8Array(500_000)))]),
   };
@@ -175,7 +175,7 @@ describe('a condition whose read is in flight', () => {
     const { tables } = await db.exportTables('/out', { gte: keyAt(100) });
     const disk = new HeldReads(fs);
     const paths = tables.map(({ path }) => path);
-    const ingestion = db.ingest(paths, { replace: { gte: '' } });
+    const ingestion = db.ingest(paths, { replace: { gte: new Uint8Array(0) } });
     const write = db.put(key, 'conditional', { ifVersion: version });
     disk.stopHolding();
     await ingestion;

@@ -165,7 +165,11 @@ export const checkMergedCursor = async (run: Run): Promise<void> => {
   const share = keyFiles.tables === 0 ? 'no' : keyFiles.tables < tables ? 'some' : 'all';
   if (tables > 0) run.count(`scan with ${share} scan indexes`);
   if (keyDirectories.runs > 0) run.count('scan with key directories');
-  const cursor = openMerged(run.store, prefixes.map(unhex), { ...bytesOf(bounds), ...options, snapshot });
+  const cursor = openMerged(run.store, prefixes.map(unhex), {
+    ...bytesOf(bounds),
+    ...options,
+    ...(snapshot && { snapshot }),
+  });
   await new MergedWalk(run, cursor, rows, options).check().catch((error: Error) => {
     const scan = JSON.stringify({ prefixes, ...bounds, ...options, snapshot: snapshot?.seq });
     throw new Error(`The merged cursor ${scan}: ${error.message}`, { cause: error });
@@ -182,7 +186,7 @@ export const checkKeys = async (run: Run): Promise<void> => {
     .map(({ key }) => key)
     .filter((key) => key.startsWith(prefix ?? ''))
     .slice(0, options.limit);
-  const range = { ...bytesOf(bounds), ...(prefix && { prefix: unhex(prefix) }), snapshot };
+  const range = { ...bytesOf(bounds), ...(prefix && { prefix: unhex(prefix) }), ...(snapshot && { snapshot }) };
   const disturb = disturbances(run);
   const found: Uint8Array[] = [];
   for await (const key of run.store[rng.pick(['keys', 'keysSync'] as const)]({ ...range, ...options })) {

@@ -196,7 +196,13 @@ export class Swim implements AsyncDisposable {
    * Gossips a graceful departure, so that the others do not declare this node dead. Rejects pending joins with
    * SWIM_CLOSED. Call `close` afterwards.
    */
-  async leave(): Promise<void> {
+  async leave(extra?: never): Promise<void> {
+    if (extra !== undefined) {
+      throw new SwimError(
+        'SWIM_INVALID_OPTION',
+        'leave takes no argument: a node can only remove itself. It has not left.',
+      );
+    }
     this.#assertOpen();
     if (this.#driver.core.phase === 'left') return;
     this.#stopJoining(hasLeft());

@@ -51,6 +51,20 @@ const start = () => {
 };
 
 describe('transact', () => {
+  test('refuses a function that returns its writes or an error', async () => {
+    const { db, sent } = start();
+    const write = { type: 'delete', key: 'a' };
+    for (const result of [write, [write], { writes: [write] }]) {
+      await expect(db.transact(() => result)).rejects.toThrow('returned a write');
+    }
+    const failing = db.transact((tx) => {
+      tx.delete('a');
+      return new RangeError('no funds');
+    });
+    await expect(failing).rejects.toThrow('returned an error');
+    expect(sent()).toEqual([]);
+  });
+
   test('gets of one tick share the request that opens the view, and are not repeated', async () => {
     const { db, sent } = start();
     await db.transact(async (tx) => {

@@ -24,11 +24,11 @@ export class LsmScanCursor implements ScanCursor {
       lt: upperExclusive ? upper : undefined,
       lte: upperExclusive ? undefined : upper,
       reverse,
-      snapshot,
       showExpired: true,
       showDeletedAfter,
       stepsMax: CURSOR_STEPS_MAX,
       asyncReads: true,
+      ...(snapshot && { snapshot }),
     });
   }
 

@@ -100,8 +100,8 @@ final class TransactLoop implements TransactRun.Sender {
     R result;
     try {
       result = ownWrites.runFunction(() -> work.run(new NoriTransaction(run)));
-      UnfinishedWork.finish(result, () -> checkActive(0), type -> run.refusal(
-          "The function returned unfinished work (" + type + ")", "Finish it in the function, as with toList()", null));
+      UnfinishedWork.finish(result, () -> checkActive(0),
+          (what, remedy) -> run.refusal("The function returned " + what, remedy, null));
     } catch (Exception thrown) {
       // After a conflict, the function's exception may only wrap it. But a rerun must not swallow an interrupt.
       if (thrown instanceof InterruptedException || !noteConflict(run.failure())) throw thrown;

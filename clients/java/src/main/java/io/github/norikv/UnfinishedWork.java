@@ -15,7 +15,7 @@ import java.util.concurrent.ExecutionException;
 import java.util.concurrent.Future;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
-import java.util.function.Function;
+import java.util.function.BiFunction;
 import java.util.function.UnaryOperator;
 import org.jspecify.annotations.Nullable;
 
@@ -42,9 +42,10 @@ final class UnfinishedWork {
    * Waits for the futures and threads in a function's result, and throws the failure of a future.
    *
    * @param checkActive throws to end the wait
-   * @param refusal makes the error for the name of a lazy type, which no wait can finish
+   * @param refusal makes the error from a description of a result that no wait can finish, and its remedy
    */
-  static void finish(@Nullable Object result, Runnable checkActive, Function<String, NoriException> refusal) {
+  static void finish(@Nullable Object result, Runnable checkActive, BiFunction<String, String, NoriException> refusal) {
+    if (result instanceof Throwable) throw refusal.apply("an exception", "Throw it instead");
     walk(result, each -> {
       if (each instanceof CompletionStage<?> stage) {
         // Not every stage is a future, or supports a blocking wait.
@@ -56,7 +57,11 @@ final class UnfinishedWork {
         return await(future, checkActive);
       }
       if (each instanceof Future<?> future) return await(future, checkActive);
-      if (IS_LAZY.get(each.getClass())) throw refusal.apply(each.getClass().getName());
+      if (each instanceof TxnWrite || each instanceof Txn) throw refusal.apply("a write", "Write through tx");
+      if (IS_LAZY.get(each.getClass())) {
+        throw refusal.apply("unfinished work (" + each.getClass().getName() + ")",
+            "Finish it in the function, as with toList()");
+      }
       while (each instanceof Thread thread && thread != Thread.currentThread() && thread.isAlive()) {
         checkActive.run();
         Time.pause(Time.MS);

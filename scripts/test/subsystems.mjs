@@ -71,12 +71,11 @@ export const SUBSYSTEMS = {
     '/cli/check.',
     'full-disk',
     'full-volumes',
-    'upgrade-scan-indexes',
     'encrypted-storage/crashes',
   ],
   tooling: ['check-languages', 'bench-ycsb'],
   transactions: ['/snapshots.', 'lock', 'watch', 'views', 'coordination'],
-  upgrade: ['upgrade', 'level-hold', 'prepare-copy', 'operations-golden'],
+  upgrade: ['upgrade', 'prepare-copy', 'operations-golden'],
   workers: ['/workers'],
 };
 

@@ -38,7 +38,6 @@ const ALONE: readonly string[] = [
   '/testing.release.',
   '/cluster/security.',
   '/cluster/workers.',
-  '/upgrade-encryption.',
   '/cluster/leader-progress.',
   // Their load takes every core, and must reach a quota.
   '/nemesis.',

@@ -583,7 +583,7 @@ export const allowedOf = (setting: Setting): string => {
     case 'integer': {
       const special = kind.zeroDisables ? '0, or ' : acceptsAuto(setting) ? 'auto, or ' : '';
       const unit = setting.unit === undefined ? '' : ` (${setting.unit})`;
-      return `${special}a whole number from ${kind.min} to ${kind.max}${unit}`;
+      return `${special}${kind.min === kind.max ? kind.min : `a whole number from ${kind.min} to ${kind.max}`}${unit}`;
     }
     case 'choice':
       return [...new Set([...(setting.default === AUTO ? [AUTO] : []), ...kind.choices])].join(', ');

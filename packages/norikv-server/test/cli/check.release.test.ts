@@ -199,10 +199,10 @@ const withServer = async (status: number, body: Uint8Array, use: (endpoint: stri
   await use(`127.0.0.1:${(server.address() as AddressInfo).port}`).finally(() => server.close());
 };
 
-test('names a server that is too old', () =>
+test('names a server that is no node', () =>
   withServer(404, new Uint8Array(), async (endpoint) => {
     const { code, stderr } = await norikv(['check', '--endpoints', endpoint]);
-    expect([code, stderr]).toEqual([1, expect.stringContaining(`${endpoint} runs a version without norikv check`)]);
+    expect([code, stderr]).toEqual([1, expect.stringContaining(`${endpoint} is not the client port of a node`)]);
   }));
 
 test('continues through the next endpoint if the coordinator fails, and is incomplete without one', () => {

@@ -1,5 +1,5 @@
 // Derives the operational state from the nodes' reports: backups, security, feature level and safety of a stop. Nodes
-// that are down or older omit parts of it, and what is missing never counts as good.
+// that are down or starting omit parts of it, and what is missing never counts as good.
 import { isOverdue } from '../src/core/monitoring/backup-checks.js';
 import type { ClusterNode, ClusterReport, ReportedModes } from '../src/ports/monitoring.js';
 import { duration } from './format.js';

@@ -30,7 +30,7 @@ export const TLS_PROBLEMS = ['plaintext', 'no-tls', 'closed', 'untrusted', 'expi
  *
  * - `plaintext`: the dialler used plaintext, and the acceptor requires TLS.
  * - `no-tls`: the dialler used TLS, and the acceptor has none.
- * - `closed`: the acceptor closed the connection during the TLS handshake, as older releases without TLS do.
+ * - `closed`: the acceptor closed the connection during the TLS handshake.
  * - `untrusted`: the certificate is missing, or no trusted CA has signed it.
  * - `expired`: the certificate or its CA has expired or is not valid yet.
  * - `misnamed`: the certificate does not name the node.

@@ -10,7 +10,7 @@ export interface KeyMismatch {
    * - `unknown-key`: it encrypts with a key that this node does not have.
    * - `not-encrypted`: it sends plaintext, and this node requires encryption.
    * - `rejected`: it lacks this node's primary key, or requires encryption that this node does not use.
-   * - `closed`: a seed closed an encrypted join without a reply, as older releases do when they lack the key.
+   * - `closed`: a seed closed an encrypted join without a reply.
    */
   readonly problem: 'unknown-key' | 'not-encrypted' | 'rejected' | 'closed';
 }

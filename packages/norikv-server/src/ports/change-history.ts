@@ -30,7 +30,7 @@ export interface ChangeHistory {
   applied(group: GroupId): TimedPosition | undefined;
   /**
    * On the leader: resolves with an applied position that covers every write acknowledged before the call, and after
-   * which all replicas record their effects. The cluster must have the feature level.
+   * which all replicas record their effects.
    * @param withExpiries the group must also have expiry events from there on. The position then covers the keys that
    *   were due at the call, unless {@link ChangeHistory.areExpiriesLate}
    * @param ranges transactions on other keys are not waited for. Default, or if empty: all keys

@@ -16,7 +16,7 @@ const MESSAGES: Readonly<Record<KeyMismatch['problem'], string>> = {
     `${SAME_KEYS}. ${MIGRATE}`,
   closed:
     'A node in --join closed the connection without responding to encrypted gossip. ' +
-    'Unless it is stopping or overloaded, its version has no encryption: upgrade it, and give it --tls allow',
+    'Check whether it is stopping or overloaded',
 };
 const NO_KEYS =
   'Another node encrypts its gossip, but this node has no gossip.key. ' +

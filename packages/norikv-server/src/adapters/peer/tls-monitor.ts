@@ -19,10 +19,7 @@ const MESSAGES: Readonly<Record<TlsProblem, readonly [found: string, reported?: 
     `A peer requires TLS, but this node dials in plaintext. Start this node with --certs-dir. ${MIGRATE}`,
   ],
   'no-tls': [`A peer connection failed, because one node dials with TLS and the other has --tls off. ${MIGRATE}`],
-  closed: [
-    'A peer closed the connection during the TLS handshake. ' +
-      'Unless it is down or overloaded, its version has no TLS: upgrade it, and give it --tls allow',
-  ],
+  closed: ['A peer closed the connection during the TLS handshake. Check whether it is down or overloaded'],
   untrusted: [
     `A peer's certificate is not from a CA that this node trusts. ${SAME_CA}`,
     `A peer does not trust the CA of this node's certificate. ${SAME_CA}`,

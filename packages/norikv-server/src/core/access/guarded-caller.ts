@@ -132,7 +132,7 @@ class GuardedNode implements KvNode {
     for (const { key } of checks) if (!grants?.canRead(key)) return this.#guard.denyKeys('read', 'txn', key);
     for (const key of reads) if (!grants?.canRead(key)) return this.#guard.denyKeys('read', 'txn', key);
     if (grants === undefined) return this.#guard.deny('read', 'txn');
-    // A view raises the feature level and pins disk space, which a token for monitoring must not cause.
+    // A view pins disk space, which a token for monitoring must not cause.
     // Views are not signed, so using one needs a grant too. Closing one only frees space.
     if (grants.isEmpty && (openView !== undefined || (usesView(txn) && !closeView)))
       return this.#guard.deny('view', 'txn');

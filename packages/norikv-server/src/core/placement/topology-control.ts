@@ -49,7 +49,7 @@ const refusal = (why: string): NodeError => new NodeError('INVALID_ARGUMENT', `$
  * and the `PlacementReconciler`s do the work. So a command can end at any time, and can be repeated.
  *
  * 1. Wait for a read barrier, because the local meta state may lag.
- * 2. Return if the cluster has that choice already. Any command would raise the feature level.
+ * 2. Return if the cluster has that choice already.
  * 3. Check that the nodes, zones and disks can hold the choice. Safety does not depend on these checks.
  * 4. Propose it with the revision of step 1. Of two concurrent choices, the second in the log is refused.
  */

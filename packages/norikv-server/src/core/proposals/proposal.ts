@@ -71,7 +71,7 @@ export type InternalCommand =
   | { readonly kind: 'barrier' }
   /** An empty command in an entry of at least this time. */
   | { readonly kind: 'time'; readonly timeMs: number }
-  /** An empty command in an entry of the format that raises the group's limits. It needs feature level 12. */
+  /** An empty command in an entry of the format that raises the group's limits. */
   | { readonly kind: 'raise-limits' }
   | { readonly kind: 'sweep'; readonly timeMs: number; readonly sweep: Sweep }
   /** `part` is the one that the resolve is expected to end, so that the packer knows its keys and its size. */

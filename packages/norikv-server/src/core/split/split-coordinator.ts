@@ -220,7 +220,7 @@ export class SplitCoordinator {
     const isResolved = decidedParts(machine).length === 0;
     const boundary = boundaryOf(machine);
     const { end } = boundary;
-    // A member that is down or older fails this call. That costs only its watches.
+    // A member that is down fails this call. That costs only its watches.
     if (isResolved) await Promise.allSettled([...state().nodes.keys()].map((id) => member(id).flushWatches(end)));
     const followers = replicas.filter((replica) => replica.nodeId !== nodeId);
     await Promise.all(followers.map((replica) => call(replica.nodeId, (callee) => callee.seal(attempt))));

@@ -22,7 +22,7 @@ export interface LeaderProgress {
 
 /**
  * Only times before the request count, because the response may have been delayed for any time.
- * @param confirmedMs when the callee was last known to lead, for a callee that is older or has no lease
+ * @param confirmedMs when the callee was last known to lead, for a callee that has no lease
  */
 export const progressOf = (result: GroupChanges, sentMs: number, confirmedMs: number): LeaderProgress => ({
   index: result.appliedIndex,

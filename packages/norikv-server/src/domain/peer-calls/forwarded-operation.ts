@@ -48,7 +48,7 @@ export interface ForwardedScan extends ScanSelection {
   readonly kind: 'scan';
 }
 
-/** Sent only at the feature level of transactions. One without writes has no identity. */
+/** A transaction without writes has no identity. */
 interface ForwardedTransaction {
   readonly kind: 'txn';
   readonly txn: TxnMessage;

@@ -1,9 +1,10 @@
 // Converts between `BackupSource` and the messages of `norikv.v1.Backup`. `backupHandlers` serves the messages, on the
 // client port and for the peer relay. `backupClient` sends them, from the CLI and from the relay.
+
 import type { MessageInitShape, MessageShape } from '@bufbuild/protobuf';
 import { type Backup, type BackupTarget, type LogPosition as PositionMessage, ReplicaRefusal } from 'norikv-protocol';
+import { invalid } from '../../core/requests/validation.js';
 import { asGroupId } from '../../domain/cluster/groups.js';
-import { NodeError } from '../../domain/node-error.js';
 import type { BackupNode, BackupSource, LogPosition, LogSlice, ReservationResult } from '../../ports/backup.js';
 import { replicaResultOf, toReplicaResponse } from './replica-page.js';
 
@@ -66,8 +67,6 @@ const refusalOf = (value: ReplicaRefusal | undefined): Refused => ({
   kind: 'refused',
   reason: (Object.keys(REFUSALS) as Refused['reason'][]).find((reason) => REFUSALS[reason] === value) ?? 'no-replica',
 });
-
-const invalid = (message: string): NodeError => new NodeError('INVALID_ARGUMENT', message);
 
 const toUint64 = (value: number): bigint => BigInt(Math.ceil(value));
 

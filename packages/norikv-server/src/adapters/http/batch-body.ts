@@ -3,7 +3,9 @@
 //   [{"op":"put","key":"a","value":"1","ttlMs":5000}, {"op":"get","keyBase64":"/w=="}]
 //
 // Field names may be in JSON style (ttlMs) or URL style (ttl_ms). The whole batch is validated before any of it runs.
+
 import { LIMITS } from 'norikv-protocol';
+import { invalid } from '../../core/requests/validation.js';
 import { excerpt } from '../../domain/excerpt.js';
 import { NodeError } from '../../domain/node-error.js';
 import type { ReadFreshness } from '../../ports/kv.js';
@@ -23,8 +25,6 @@ const PARAMETERS = {
   put: KEY_ROUTE.PUT,
   delete: KEY_ROUTE.DELETE,
 } as const;
-
-const invalid = (message: string): NodeError => new NodeError('INVALID_ARGUMENT', message);
 
 const isScalar = (value: unknown): value is string | number | boolean =>
   typeof value === 'string' || typeof value === 'number' || typeof value === 'boolean';

@@ -1,7 +1,8 @@
 // Refuses the headers and bodies that a route would ignore, because they may hold a condition, a TTL or a prefix.
+
 import type { IncomingMessage, ServerResponse } from 'node:http';
+import { invalid } from '../../core/requests/validation.js';
 import { excerpt } from '../../domain/excerpt.js';
-import { NodeError } from '../../domain/node-error.js';
 import { announcedLength } from './read-body.js';
 import { type RouteContext, readRouteBody } from './route-context.js';
 
@@ -15,8 +16,6 @@ const STRAY_BODY_BYTES_MAX = 64 * 1024;
  */
 const WRITE_HEADER =
   /^(x-)?(if(?!rame)|only-?if|norikv|expect.|expir|idempoten|(etag|cas|nx|(content-)?range)$)|(match|method-override|dry-?run)$|\bttl\b/;
-
-const invalid = (message: string): NodeError => new NodeError('INVALID_ARGUMENT', message);
 
 /**
  * For a write.

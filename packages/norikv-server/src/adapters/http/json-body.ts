@@ -1,12 +1,11 @@
 // The parts that the parsers of JSON request bodies share. All failures are a `NodeError` with `INVALID_ARGUMENT`.
+import { invalid } from '../../core/requests/validation.js';
 import { excerpt } from '../../domain/excerpt.js';
 import { NodeError } from '../../domain/node-error.js';
 import { allowedNames } from './query.js';
 
 /** The fields of an object, by their names in JSON style. */
 export type Fields = ReadonlyMap<string, unknown>;
-
-const invalid = (message: string): NodeError => new NodeError('INVALID_ARGUMENT', message);
 
 /** Converts `ttl_ms` to `ttlMs`. */
 export const jsonName = (name: string): string =>

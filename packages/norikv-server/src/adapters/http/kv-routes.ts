@@ -3,8 +3,10 @@
 // Conditions are parameters or conditional headers. The store can check only one version, or absence. For any other
 // condition (`If-Match: *`, lists), the route reads the version, evaluates the headers, and writes on condition that
 // the version is unchanged.
+
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { LIMITS } from 'norikv-protocol';
+import { invalid } from '../../core/requests/validation.js';
 import { excerpt } from '../../domain/excerpt.js';
 import type { Version } from '../../domain/kv/version.js';
 import { NodeError } from '../../domain/node-error.js';
@@ -25,8 +27,6 @@ import { formatVersion } from './version-text.js';
 import { parseView } from './view-text.js';
 
 const NO_DOTS = 'The keys . and .. are removed from URLs, and are reachable only on the client port';
-
-const invalid = (message: string): NodeError => new NodeError('INVALID_ARGUMENT', message);
 
 /** A condition that the store checks, or headers that the route evaluates. */
 type Condition = NodeCondition | Preconditions;

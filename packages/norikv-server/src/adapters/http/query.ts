@@ -1,12 +1,11 @@
 // Strict parsing of query strings. Unknown and repeated parameters are errors, because silently dropping a condition is
 // worse than rejecting the request.
+
 import { nearestName } from 'nori-observe/option-names';
 import { LIMITS } from 'norikv-protocol';
+import { invalid } from '../../core/requests/validation.js';
 import { excerpt } from '../../domain/excerpt.js';
-import { NodeError } from '../../domain/node-error.js';
 import { decodeKey } from './key-path.js';
-
-const invalid = (message: string): NodeError => new NodeError('INVALID_ARGUMENT', message);
 
 /** Says which of the `allowed` names was probably meant, and lists them all. */
 export const allowedNames = (name: string, allowed: readonly string[]): string => {

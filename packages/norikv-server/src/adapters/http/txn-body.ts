@@ -5,12 +5,12 @@
 // The node checks the sizes of keys and values, and the rules that involve several fields.
 
 import { LIMITS } from 'norikv-protocol';
+import { invalid } from '../../core/requests/validation.js';
 import { prefixEnd } from '../../core/scan/scan-range.js';
 import type { KeyRange } from '../../domain/kv/scan-range.js';
 import type { TxnCheck, TxnWrite } from '../../domain/kv/txn.js';
 import type { TxnMessage } from '../../domain/kv/txn-message.js';
 import type { Version } from '../../domain/kv/version.js';
-import { NodeError } from '../../domain/node-error.js';
 import { INT64_RANGE, parseInt64 } from './int64-text.js';
 import {
   bytesElement,
@@ -39,8 +39,6 @@ const WRITE_FIELDS = {
   touch: ['ttlMs'],
 } as const;
 const WRITE_TYPES = Object.keys(WRITE_FIELDS) as readonly TxnWrite['kind'][];
-
-const invalid = (message: string): NodeError => new NodeError('INVALID_ARGUMENT', message);
 
 const int64Of = (fields: Fields, name: string): bigint | undefined => {
   const given = fields.get(name);

@@ -1,7 +1,7 @@
 // `POST /txn`, `/view`, and the transactions with a single write: `POST /increment/{key}` and `POST /touch/{key}`.
 
 import type { ServerResponse } from 'node:http';
-import { keyProblem } from '../../core/requests/validation.js';
+import { invalid, keyProblem } from '../../core/requests/validation.js';
 import { excerpt } from '../../domain/excerpt.js';
 import type { TxnResult, TxnSuccess } from '../../domain/kv/txn.js';
 import type { TxnMessage } from '../../domain/kv/txn-message.js';
@@ -38,8 +38,6 @@ interface TxnTarget {
 type Query = ReadonlyMap<string, string>;
 
 const PRECONDITION_FAILED = 412;
-
-const invalid = (message: string): NodeError => new NodeError('INVALID_ARGUMENT', message);
 
 /** Undefined: the path belongs to no route of this file. */
 export const txnRouteOf = (path: string): TxnTarget | undefined => {

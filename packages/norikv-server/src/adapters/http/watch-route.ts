@@ -3,6 +3,7 @@ import type { Clock } from 'nori-io';
 import { ERROR_TABLE, LIMITS } from 'norikv-protocol';
 import type { Caller } from '../../core/access/caller.js';
 import type { Admission } from '../../core/admission/admission.js';
+import { invalid } from '../../core/requests/validation.js';
 import type { Holdings } from '../../domain/holders.js';
 import { NodeError } from '../../domain/node-error.js';
 import type { ChangeBatch, WatchQuery } from '../../ports/change-feed.js';
@@ -173,8 +174,6 @@ const readQuery = async (response: ServerResponse, search: string, context: Rout
   const prefixes = query.keys.length + query.prefixes.length === 0 ? [new Uint8Array(0)] : query.prefixes;
   return { ...query, prefixes, cursor: (headers['last-event-id'] as string | undefined) || query.cursor };
 };
-
-const invalid = (message: string): NodeError => new NodeError('INVALID_ARGUMENT', message);
 
 /** An empty cursor needs `initial`, since starting at the present would skip the changes after a lost cursor. */
 const toCursor = (cursor: string | undefined, initial: boolean): string => {

@@ -1,11 +1,11 @@
 import { LIMITS, MESSAGE_PREFIX_BYTES } from 'norikv-protocol';
+import { invalid } from '../../core/requests/validation.js';
 import { NodeError } from '../../domain/node-error.js';
 import { BodyBuffer } from '../requests/body-buffer.js';
 import { tooLargeText } from './request-limit.js';
 
 const COMPRESSED = 1;
 
-const invalid = (message: string): NodeError => new NodeError('INVALID_ARGUMENT', message);
 /** gRPC specifies this status for a wrong number of messages. */
 const wrongCount = (message: string): NodeError => new NodeError('UNIMPLEMENTED', message);
 

@@ -12,6 +12,7 @@ import type { SplitProgress, SplitRequest } from '../../ports/kv.js';
 import type { NodeReport, SplitStatus } from '../../ports/monitoring.js';
 import type { ReplicatedLog } from '../../ports/replicated-log.js';
 import type { MetaClient } from '../meta/meta-client.js';
+import { invalid } from '../requests/validation.js';
 import { within } from '../time/waiting.js';
 import type { SurveyedMember } from './split-coordinator.js';
 
@@ -50,8 +51,6 @@ export const describeDecommission = ({ leavingNodes }: MetaState): string =>
   leavingNodes.size === 0
     ? ''
     : `A decommission is in progress on ${distinctHosts(leavingNodes).join(', ')}. Wait for its end, or cancel it.`;
-
-const invalid = (message: string): NodeError => new NodeError('INVALID_ARGUMENT', message);
 
 /**
  * What an operator asks of a split: to begin it, to cancel it, and how far it has come. Any node serves that, because

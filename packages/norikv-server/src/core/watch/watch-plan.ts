@@ -6,11 +6,10 @@ import { isAtEnd, type SplitBoundary } from '../../domain/cluster/split-boundary
 import { keyText } from '../../domain/codec/byte-text.js';
 import type { Holder } from '../../domain/holders.js';
 import type { TimedPosition } from '../../domain/kv/timed-position.js';
-import { NodeError } from '../../domain/node-error.js';
 import { KeyRanges, keyBytes } from '../../domain/watch/key-ranges.js';
 import type { WatchQuery } from '../../ports/change-feed.js';
 import type { Router } from '../requests/router.js';
-import { keyProblem } from '../requests/validation.js';
+import { invalid, keyProblem } from '../requests/validation.js';
 import { compacted } from './change-stream.js';
 import { type Cursor, decodeCursor, hashOfRanges } from './cursor.js';
 
@@ -25,8 +24,6 @@ export interface WatchPlan {
   readonly progressIntervalMs: number;
   readonly holder?: Holder;
 }
-
-const invalid = (message: string): NodeError => new NodeError('INVALID_ARGUMENT', message);
 
 const validate = ({ keys, prefixes, progressIntervalMs }: WatchQuery): void => {
   const { watchRangesMax, keyBytesMax, watchProgressMsMin: min, watchProgressMsMax: max } = LIMITS;

@@ -1,7 +1,9 @@
 // The meta group's record of what an operator has chosen with `norikv replicas` and `norikv leaders`.
+
 import type { ByteReader } from '../codec/byte-reader.js';
 import { readText, writeText } from '../codec/byte-text.js';
 import type { ByteWriter } from '../codec/byte-writer.js';
+import { decodeList } from '../codec/lists.js';
 import { REPLICATION_FACTOR } from './groups.js';
 
 /** The factor that survives two failures. */
@@ -37,18 +39,12 @@ export type TopologyCommand =
   | { readonly type: 'set-leader-zones'; readonly revision: number; readonly zones: readonly string[] };
 
 /** @throws RangeError if the bytes are malformed */
-const readList = <T>(from: ByteReader, read: () => T): T[] => {
-  const count = from.varint();
-  if (count > from.remaining) throw new RangeError('a list claims more items than it has bytes');
-  return Array.from({ length: count }, read);
-};
-
 export const writeZones = (zones: readonly string[], to: ByteWriter): void => {
   to.varint(zones.length);
   for (const zone of zones) writeText(zone, to);
 };
 
-export const readZones = (from: ByteReader): string[] => readList(from, () => readText(from));
+export const readZones = (from: ByteReader): string[] => decodeList(from, () => readText(from));
 
 export const writeRemovals = (removals: Removals, to: ByteWriter): void => {
   to.varint(removals.size);
@@ -56,4 +52,4 @@ export const writeRemovals = (removals: Removals, to: ByteWriter): void => {
 };
 
 export const readRemovals = (from: ByteReader): Removals =>
-  new Map(readList(from, () => [from.varint(), readList(from, () => from.varint())] as const));
+  new Map(decodeList(from, () => [from.varint(), decodeList(from, () => from.varint())] as const));

@@ -1,7 +1,9 @@
 // Encodes transactions (docs/formats/log-entry.md) and their verdicts (docs/formats/applied-state.md). Forwarded
 // requests use the same encodings. Decoded keys and values are views of the reader's bytes.
+
 import type { ByteReader } from '../codec/byte-reader.js';
 import type { ByteWriter } from '../codec/byte-writer.js';
+import { decodeList, encodeList } from '../codec/lists.js';
 import {
   keepsTtl,
   type Txn,
@@ -46,24 +48,12 @@ const decodeInt64 = (from: ByteReader): bigint => {
   return int64View.getBigInt64(0, true);
 };
 
-const encodeVersion = ({ term, index }: Version, to: ByteWriter): void => {
+export const encodeVersion = ({ term, index }: Version, to: ByteWriter): void => {
   to.varint(term);
   to.varint(index);
 };
 
-const decodeVersion = (from: ByteReader): Version => ({ term: from.varint(), index: from.varint() });
-
-export const encodeList = <T>(items: readonly T[], to: ByteWriter, encode: (item: T, to: ByteWriter) => void): void => {
-  to.varint(items.length);
-  for (const item of items) encode(item, to);
-};
-
-/** Every item has at least one byte, so a false count ends at the end of the data. */
-export const decodeList = <T>(from: ByteReader, decode: (from: ByteReader) => T): T[] => {
-  const items: T[] = [];
-  for (let left = from.varint(); left > 0; left--) items.push(decode(from));
-  return items;
-};
+export const decodeVersion = (from: ByteReader): Version => ({ term: from.varint(), index: from.varint() });
 
 /** Reads a byte that must not exceed `max`. */
 export const decodeTag = (from: ByteReader, max: number, what: string): number => {

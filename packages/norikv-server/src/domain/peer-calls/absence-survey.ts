@@ -1,7 +1,9 @@
 // The response to `PEER_METHOD.surveyAbsence` (docs/formats/peer-call.md). The request is a node id as UTF-8.
+
 import { asGroupId, type GroupId } from '../cluster/groups.js';
 import { ByteReader } from '../codec/byte-reader.js';
 import { ByteWriter } from '../codec/byte-writer.js';
+import { decodeList, encodeList } from '../codec/lists.js';
 
 /** What one member knows about another node and about that node's groups. */
 export interface AbsenceSurvey {
@@ -16,10 +18,7 @@ export interface AbsenceSurvey {
 export const encodeAbsenceSurvey = ({ absentMs, confirmed, blank }: AbsenceSurvey): Uint8Array => {
   const to = new ByteWriter(256);
   to.varint(Math.ceil(absentMs));
-  for (const groups of [confirmed, blank]) {
-    to.varint(groups.length);
-    for (const group of groups) to.varint(group);
-  }
+  for (const groups of [confirmed, blank]) encodeList(groups, to, (group) => to.varint(group));
   return to.view();
 };
 
@@ -29,8 +28,4 @@ export const decodeAbsenceSurvey = (bytes: Uint8Array): AbsenceSurvey => {
   return { absentMs: from.varint(), confirmed: readGroups(from), blank: readGroups(from) };
 };
 
-const readGroups = (from: ByteReader): GroupId[] => {
-  const count = from.varint();
-  if (count > from.remaining) throw new RangeError('a survey claims more groups than it has bytes');
-  return Array.from({ length: count }, () => asGroupId(from.varint()));
-};
+const readGroups = (from: ByteReader): GroupId[] => decodeList(from, () => asGroupId(from.varint()));

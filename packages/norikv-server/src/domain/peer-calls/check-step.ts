@@ -4,6 +4,7 @@ import type { GroupId } from '../cluster/groups.js';
 import { ByteReader } from '../codec/byte-reader.js';
 import { readText, writeText } from '../codec/byte-text.js';
 import { ByteWriter } from '../codec/byte-writer.js';
+import { readChoice } from '../codec/lists.js';
 import { readGroup } from './group-id.js';
 
 // In these lists, the position is the number on the wire.
@@ -117,10 +118,4 @@ export const decodeReplicaReport = (bytes: Uint8Array): ReplicaReport => {
     hash: readText(from),
     reason: readText(from),
   };
-};
-
-const readChoice = <T>(choices: readonly T[], from: ByteReader): T => {
-  const number = from.u8();
-  if (number >= choices.length) throw new RangeError(`${number} is none of ${choices.join(', ')}`);
-  return choices[number]!;
 };

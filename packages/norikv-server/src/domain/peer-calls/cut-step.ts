@@ -4,6 +4,7 @@ import type { GroupId } from '../cluster/groups.js';
 import { ByteReader } from '../codec/byte-reader.js';
 import { readText, writeText } from '../codec/byte-text.js';
 import { ByteWriter } from '../codec/byte-writer.js';
+import { decodeList, encodeList } from '../codec/lists.js';
 import { readDataGroup } from './group-id.js';
 
 /** The position is the number on the wire. */
@@ -27,10 +28,8 @@ export type CutStep =
 export const encodeCutStep = (step: CutStep): Uint8Array => {
   const to = new ByteWriter(256);
   to.u8(KINDS.indexOf(step.kind));
-  if (step.kind === 'locate') {
-    to.varint(step.start.length);
-    for (const group of step.start) to.varint(group);
-  } else writeText(step.attempt, to);
+  if (step.kind === 'locate') encodeList(step.start, to, (group) => to.varint(group));
+  else writeText(step.attempt, to);
   if (step.kind === 'resume') writeEnds(step.ends, to);
   return to.view();
 };
@@ -40,9 +39,9 @@ export const decodeCutStep = (bytes: Uint8Array): CutStep => {
   const from = new ByteReader(bytes);
   const kind = KINDS[from.u8()];
   if (kind === undefined) throw new RangeError('unknown step');
-  if (kind === 'locate') return { kind, start: readList(from, readDataGroup) };
+  if (kind === 'locate') return { kind, start: decodeList(from, readDataGroup) };
   const attempt = readText(from);
-  return kind === 'pause' ? { kind, attempt } : { kind, attempt, ends: readList(from, readEnd) };
+  return kind === 'pause' ? { kind, attempt } : { kind, attempt, ends: decodeList(from, readEnd) };
 };
 
 export const encodeLogEnds = (ends: readonly LogEnd[]): Uint8Array => {
@@ -52,7 +51,7 @@ export const encodeLogEnds = (ends: readonly LogEnd[]): Uint8Array => {
 };
 
 /** @throws RangeError if the bytes are malformed */
-export const decodeLogEnds = (bytes: Uint8Array): LogEnd[] => readList(new ByteReader(bytes), readEnd);
+export const decodeLogEnds = (bytes: Uint8Array): LogEnd[] => decodeList(new ByteReader(bytes), readEnd);
 
 const writeEnds = (ends: readonly LogEnd[], to: ByteWriter): void => {
   to.varint(ends.length);
@@ -61,12 +60,6 @@ const writeEnds = (ends: readonly LogEnd[], to: ByteWriter): void => {
     to.varint(term);
     to.varint(index);
   }
-};
-
-const readList = <T>(from: ByteReader, readItem: (from: ByteReader) => T): T[] => {
-  const items: T[] = [];
-  for (let left = from.varint(); left > 0; left--) items.push(readItem(from));
-  return items;
 };
 
 const readEnd = (from: ByteReader): LogEnd => ({

@@ -8,7 +8,7 @@ import type { Holder } from '../holders.js';
 import type { WriteIdentity, WriteOperation } from '../kv/operation.js';
 import { CONSISTENCIES, type ReadFreshness, type ScanPage, type ScanSelection } from '../kv/read.js';
 import { isTxnError, type LockWait, type TxnResult, txnBytes } from '../kv/txn.js';
-import { decodeTxn, decodeVerdict, encodeTxn, encodeVerdict } from '../kv/txn-codec.js';
+import { decodeTxn, decodeVerdict, decodeVersion, encodeTxn, encodeVerdict, encodeVersion } from '../kv/txn-codec.js';
 import { type TxnMessage, usesView } from '../kv/txn-message.js';
 import type { Version } from '../kv/version.js';
 import { type LeaderHint, NodeError } from '../node-error.js';
@@ -73,13 +73,6 @@ export type ForwardedResult =
   | { readonly kind: 'txn'; readonly result: TxnResult }
   | { readonly kind: 'failed'; readonly error: NodeError };
 
-const writeVersion = ({ term, index }: Version, to: ByteWriter): void => {
-  to.varint(term);
-  to.varint(index);
-};
-
-const readVersion = (from: ByteReader): Version => ({ term: from.varint(), index: from.varint() });
-
 const writeIdentity = (identity: WriteIdentity | undefined, to: ByteWriter): void => {
   writeText(identity?.clientId ?? '', to);
   for (const part of [identity?.sequence, identity?.floor, identity?.ageMs]) to.varint(part ?? 0);
@@ -103,7 +96,7 @@ const writeOperation = (operation: WriteOperation, to: ByteWriter): void => {
   to.blob(key);
   to.blob(value);
   to.varint(ttlMs);
-  if (ifVersion !== undefined) writeVersion(ifVersion, to);
+  if (ifVersion !== undefined) encodeVersion(ifVersion, to);
 };
 
 const readOperation = (from: ByteReader, tag: number): WriteOperation => {
@@ -114,7 +107,7 @@ const readOperation = (from: ByteReader, tag: number): WriteOperation => {
     value: from.blob(),
     ttlMs: from.varint(),
     ifAbsent: (flags & FLAG.ifAbsent) !== 0,
-    ifVersion: (flags & FLAG.ifVersion) === 0 ? undefined : readVersion(from),
+    ifVersion: (flags & FLAG.ifVersion) === 0 ? undefined : decodeVersion(from),
     tag,
   };
 };
@@ -266,7 +259,7 @@ const writeError = (error: NodeError, to: ByteWriter): void => {
   to.varint(ERROR_TABLE[error.code].number);
   writeText(error.message, to);
   to.u8(current === undefined ? 0 : 1);
-  if (current !== undefined) writeVersion(current, to);
+  if (current !== undefined) encodeVersion(current, to);
   writeText(leader?.id ?? '', to);
   writeText(leader?.address ?? '', to);
   to.varint(leader?.term ?? 0);
@@ -283,7 +276,7 @@ const readLeader = (from: ByteReader): LeaderHint | undefined => {
 const readError = (from: ByteReader): NodeError => {
   const code = errorCodeName(from.varint());
   const message = readText(from);
-  const current = from.u8() === 0 ? undefined : readVersion(from);
+  const current = from.u8() === 0 ? undefined : decodeVersion(from);
   const leader = readLeader(from);
   const retryAfterMs = from.varint();
   return new NodeError(code, message, { current, leader, retryAfterMs: retryAfterMs === 0 ? undefined : retryAfterMs });
@@ -326,7 +319,7 @@ export const encodeResults = (results: readonly ForwardedResult[]): Uint8Array =
     else if (result.kind === 'page') writePage(result.page, to);
     else if (result.kind === 'txn') encodeVerdict(result.result, to);
     else if (result.kind !== 'absent') {
-      writeVersion(result.version, to);
+      encodeVersion(result.version, to);
       if (result.kind === 'value') to.blob(result.value);
       else to.u8(result.existed ? 1 : 0);
     }
@@ -348,7 +341,7 @@ export const decodeResults = (bytes: Uint8Array): ForwardedResult[] => {
   for (let left = from.varint(); left > 0; left--) {
     const kind = from.u8();
     if (kind === RESULT.value) {
-      const version = readVersion(from);
+      const version = decodeVersion(from);
       const value = from.blob();
       const expiresAtMs = left === 1 && from.remaining > 0 ? from.varint() : 0;
       results.push({ kind: 'value', version, value, expiresAtMs });
@@ -358,7 +351,7 @@ export const decodeResults = (bytes: Uint8Array): ForwardedResult[] => {
     } else if (kind === RESULT.count) {
       results.push({ kind: 'page', page: { entries: [], nextToken: from.blob(), count: from.varint() } });
     } else if (kind === RESULT.written) {
-      results.push({ kind: 'written', version: readVersion(from), existed: from.u8() === 1 });
+      results.push({ kind: 'written', version: decodeVersion(from), existed: from.u8() === 1 });
     } else if (kind === RESULT.failed) results.push({ kind: 'failed', error: readError(from) });
     else if (kind === RESULT.txn) results.push({ kind: 'txn', result: readTxnResult(from, left === 1) });
     else throw new RangeError(`unknown result kind ${kind}`);

@@ -4,8 +4,9 @@ import type { GroupId } from '../cluster/groups.js';
 import { ByteReader } from '../codec/byte-reader.js';
 import { keyText, readText, writeText } from '../codec/byte-text.js';
 import { ByteWriter } from '../codec/byte-writer.js';
+import { decodeList, encodeList, readChoice } from '../codec/lists.js';
 import type { TimedPosition } from '../kv/timed-position.js';
-import type { Version } from '../kv/version.js';
+import { decodeVersion, encodeVersion } from '../kv/txn-codec.js';
 import { type Change, decodeChange, encodeChange } from '../watch/change.js';
 import { KeyRanges, keyBytes } from '../watch/key-ranges.js';
 import { readDataGroup } from './group-id.js';
@@ -89,31 +90,6 @@ export const sizeOfChanges = (changes: readonly Pick<Change, 'key' | 'value'>[])
   return bytes;
 };
 
-const writeList = <T>(items: readonly T[], to: ByteWriter, write: (item: T) => void): void => {
-  to.varint(items.length);
-  for (const item of items) write(item);
-};
-
-/** Every item takes at least one byte, so a wrong count ends at the end of the input. */
-const readList = <T>(from: ByteReader, read: () => T): T[] => {
-  const items: T[] = [];
-  for (let count = from.varint(); count > 0; count--) items.push(read());
-  return items;
-};
-
-const readChoice = <T>(from: ByteReader, choices: readonly T[]): T => {
-  const choice = choices[from.u8()];
-  if (choice === undefined) throw new RangeError(`expected one of ${choices.join(', ')}`);
-  return choice;
-};
-
-export const writePosition = ({ term, index }: Version, to: ByteWriter): void => {
-  to.varint(term);
-  to.varint(index);
-};
-
-export const readPosition = (from: ByteReader): Version => ({ term: from.varint(), index: from.varint() });
-
 /** The times of a message's positions follow it, where older releases do not look. 0 stands for an unknown time. */
 const writeTimes = (positions: readonly TimedPosition[], to: ByteWriter, isLast = true): void => {
   if (isLast && positions.every(({ timeMs }) => timeMs === undefined)) return;
@@ -139,7 +115,7 @@ const returnedPositions = (results: readonly GroupChanges[]): TimedPosition[] =>
 };
 
 export const writeRanges = ({ keys, prefixes }: KeyRanges, to: ByteWriter): void => {
-  for (const texts of [keys, prefixes]) writeList(texts, to, (text) => to.blob(keyBytes(text)));
+  for (const texts of [keys, prefixes]) encodeList(texts, to, (text) => to.blob(keyBytes(text)));
 };
 
 export const encodeChangesRequest = (request: ChangesRequest): Uint8Array => {
@@ -151,7 +127,7 @@ export const encodeChangesRequest = (request: ChangesRequest): Uint8Array => {
   }
   writeText(request.caller, to);
   if (request.step === 'pin') {
-    writeList([...request.indexes], to, ([group, index]) => {
+    encodeList([...request.indexes], to, ([group, index]) => {
       to.varint(group);
       to.varint(index);
     });
@@ -161,10 +137,10 @@ export const encodeChangesRequest = (request: ChangesRequest): Uint8Array => {
   to.varint(request.bytesMax);
   writeRanges(request.ranges, to);
   const shared = request.expiries ? FLAG.expiries : 0;
-  writeList(request.groups, to, ({ group, after, confirm }) => {
+  encodeList(request.groups, to, ({ group, after, confirm }) => {
     to.varint(group);
     to.u8(shared | (confirm ? FLAG.confirm : 0) | (after === undefined ? 0 : FLAG.hasPosition));
-    if (after !== undefined) writePosition(after, to);
+    if (after !== undefined) encodeVersion(after, to);
   });
   writeTimes(requestedPositions(request), to);
   return to.view();
@@ -173,13 +149,13 @@ export const encodeChangesRequest = (request: ChangesRequest): Uint8Array => {
 /** @throws RangeError */
 export const decodeChangesRequest = (bytes: Uint8Array): ChangesRequest => {
   const from = new ByteReader(bytes);
-  const step = readChoice(from, STEPS);
+  const step = readChoice(STEPS, from);
   if (step === 'locate') return { step, groups: decodeGroups(from.bytes(from.remaining)) };
   const caller = readText(from);
   if (step === 'pin') {
-    return { step, caller, indexes: new Map(readList(from, () => [readDataGroup(from), from.varint()] as const)) };
+    return { step, caller, indexes: new Map(decodeList(from, () => [readDataGroup(from), from.varint()] as const)) };
   }
-  const readTexts = (): string[] => readList(from, () => keyText(from.blob()));
+  const readTexts = (): string[] => decodeList(from, () => keyText(from.blob()));
   let expiries = false;
   const request: ReadRequest = {
     step,
@@ -187,11 +163,11 @@ export const decodeChangesRequest = (bytes: Uint8Array): ChangesRequest => {
     waitMs: from.varint(),
     bytesMax: from.varint(),
     ranges: new KeyRanges(readTexts(), readTexts()),
-    groups: readList(from, () => {
+    groups: decodeList(from, () => {
       const group = readDataGroup(from);
       const flags = from.u8();
       expiries ||= (flags & FLAG.expiries) !== 0;
-      const after = (flags & FLAG.hasPosition) === 0 ? undefined : readPosition(from);
+      const after = (flags & FLAG.hasPosition) === 0 ? undefined : decodeVersion(from);
       return { group, after, confirm: (flags & FLAG.confirm) !== 0 };
     }),
   };
@@ -202,14 +178,13 @@ export const decodeChangesRequest = (bytes: Uint8Array): ChangesRequest => {
 /** The response to `locate`. */
 export const encodeGroups = (groups: readonly GroupId[]): Uint8Array => {
   const to = new ByteWriter(2 * groups.length + 16);
-  writeList(groups, to, (group) => to.varint(group));
+  encodeList(groups, to, (group) => to.varint(group));
   return to.view();
 };
 
 /** @throws RangeError */
 export const decodeGroups = (bytes: Uint8Array): GroupId[] => {
-  const from = new ByteReader(bytes);
-  return readList(from, () => readDataGroup(from));
+  return decodeList(new ByteReader(bytes), readDataGroup);
 };
 
 /** The response to `read`. */
@@ -217,15 +192,14 @@ export const encodeGroupChanges = (results: readonly GroupChanges[]): Uint8Array
   let bytes = 16;
   for (const { entries } of results) bytes += entries.reduce((sum, { changes }) => sum + sizeOfChanges(changes), 24);
   const to = new ByteWriter(bytes);
-  const writeChange = (change: Change): void => encodeChange(change, to);
-  writeList(results, to, ({ group, status, position, appliedIndex, entries }) => {
+  encodeList(results, to, ({ group, status, position, appliedIndex, entries }) => {
     to.varint(group);
     to.u8(STATUSES.indexOf(status));
-    writePosition(position, to);
+    encodeVersion(position, to);
     to.varint(appliedIndex);
-    writeList(entries, to, (entry) => {
-      writePosition(entry, to);
-      writeList(entry.changes, to, writeChange);
+    encodeList(entries, to, (entry) => {
+      encodeVersion(entry, to);
+      encodeList(entry.changes, to, encodeChange);
     });
   });
   const flags = results.map(
@@ -242,18 +216,17 @@ export const encodeGroupChanges = (results: readonly GroupChanges[]): Uint8Array
 export const decodeGroupChanges = (bytes: Uint8Array): GroupChanges[] => {
   // Views of a plain array are cheaper to create than those of a Buffer.
   const from = new ByteReader(new Uint8Array(bytes.buffer, bytes.byteOffset, bytes.length));
-  const readChange = (): Change => decodeChange(from);
   const readEntry = (): ChangedEntry => {
     const { remaining } = from;
-    const { term, index } = readPosition(from);
-    return { term, index, changes: readList(from, readChange), bytes: remaining - from.remaining };
+    const { term, index } = decodeVersion(from);
+    return { term, index, changes: decodeList(from, decodeChange), bytes: remaining - from.remaining };
   };
-  const results = readList(from, () => ({
+  const results = decodeList(from, () => ({
     group: readDataGroup(from),
-    status: readChoice(from, STATUSES),
-    position: readPosition(from),
+    status: readChoice(STATUSES, from),
+    position: decodeVersion(from),
     appliedIndex: from.varint(),
-    entries: readList(from, readEntry),
+    entries: decodeList(from, readEntry),
   }));
   readTimes(from, returnedPositions(results));
   if (from.remaining === 0) return results;

@@ -1,9 +1,11 @@
 // The log commands of a transaction over several Raft groups, and their encoding (docs/formats/log-entry.md).
+
 import { asGroupId, type GroupId } from '../cluster/groups.js';
 import type { ByteReader } from '../codec/byte-reader.js';
 import type { ByteWriter } from '../codec/byte-writer.js';
+import { decodeList, encodeList } from '../codec/lists.js';
 import type { TxnVerdict } from '../kv/txn.js';
-import { decodeList, decodeTag, decodeVerdict, encodeList, encodeVerdict } from '../kv/txn-codec.js';
+import { decodeTag, decodeVerdict, encodeVerdict } from '../kv/txn-codec.js';
 import type { Version } from '../kv/version.js';
 
 /** One try to commit a transaction. Only the leader of `home` in `term` can decide it. */

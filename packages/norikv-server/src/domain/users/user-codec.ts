@@ -1,9 +1,11 @@
 // The encoding of users and their commands (docs/formats/meta-group.md). The readers throw a RangeError for malformed
 // bytes, and return no views of their input.
+
 import type { ByteReader } from '../codec/byte-reader.js';
 import { readText, writeText } from '../codec/byte-text.js';
 import type { ByteWriter } from '../codec/byte-writer.js';
 import { hexToBytes, toHex } from '../codec/hex.js';
+import { decodeList } from '../codec/lists.js';
 import {
   type Permissions,
   type StoredToken,
@@ -16,12 +18,6 @@ import {
 
 /** The positions are stored in the log, so only append. */
 const KINDS: readonly UserChange['kind'][] = ['add', 'remove', 'grant', 'revoke', 'add-token', 'drop-token'];
-
-export const readList = <T>(from: ByteReader, readItem: (from: ByteReader) => T): T[] => {
-  const count = from.varint();
-  if (count > from.remaining) throw new RangeError('a list claims more items than it has bytes');
-  return Array.from({ length: count }, () => readItem(from));
-};
 
 const readFlag = (from: ByteReader): boolean => {
   const flag = from.u8();
@@ -40,7 +36,7 @@ const writePermissions = ({ isAdmin, grants }: Permissions, to: ByteWriter): voi
 
 const readPermissions = (from: ByteReader): Permissions => ({
   isAdmin: readFlag(from),
-  grants: readList(from, () => ({ prefix: new Uint8Array(from.blob()), canWrite: readFlag(from) })),
+  grants: decodeList(from, () => ({ prefix: new Uint8Array(from.blob()), canWrite: readFlag(from) })),
 });
 
 const writeToken = ({ id, hash, createdMs }: StoredToken, to: ByteWriter): void => {
@@ -65,7 +61,7 @@ export const writeUser = (user: User, to: ByteWriter): void => {
 export const readUser = (from: ByteReader): User => ({
   name: readText(from),
   ...readPermissions(from),
-  tokens: readList(from, readToken),
+  tokens: decodeList(from, readToken),
 });
 
 /** The command must have passed `commandProblem`. */

@@ -1,8 +1,9 @@
 import { ByteReader } from '../codec/byte-reader.js';
 import { keyText } from '../codec/byte-text.js';
 import { ByteWriter } from '../codec/byte-writer.js';
+import { decodeList } from '../codec/lists.js';
 import { type Grant, USER_LIMITS, type User, type UserChange, type UserCommand } from './user.js';
-import { readList, readUser, writeUser } from './user-codec.js';
+import { readUser, writeUser } from './user-codec.js';
 import { grantCountProblem, tokenCountProblem } from './user-validation.js';
 
 /** How many change IDs the table remembers. Replicas must agree on it, so another value needs a new format. */
@@ -99,8 +100,8 @@ export class UserTable {
   static decode(bytes: Uint8Array): UserTable {
     const from = new ByteReader(bytes);
     const revision = from.varint();
-    const recent = readList(from, () => from.varint());
-    const users = readList(from, readUser);
+    const recent = decodeList(from, () => from.varint());
+    const users = decodeList(from, readUser);
     const userBytes = users.reduce((sum, user) => sum + sizeOf(user), 0);
     return new UserTable(revision, recent, new Map(users.map((user) => [user.name, user])), userBytes);
   }

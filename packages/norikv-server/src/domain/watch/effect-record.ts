@@ -1,12 +1,13 @@
 // What applying a log entry did, where that differs from what the entry says (docs/formats/effect-record.md).
+
 import { ByteReader } from '../codec/byte-reader.js';
 import { ByteWriter } from '../codec/byte-writer.js';
+import { decodeList, encodeList } from '../codec/lists.js';
 import type { Outcome } from '../dedup/outcome.js';
 import type { Command } from '../kv/command.js';
 import { counterText } from '../kv/counter.js';
 import type { WriteOperation } from '../kv/operation.js';
 import { keepsTtl, type TxnWrite } from '../kv/txn.js';
-import { decodeList, encodeList } from '../kv/txn-codec.js';
 import { type Change, decodeChange, encodeChange } from './change.js';
 
 /** The effect of an increment, a touch or a put that keeps the expiry, which depends on the key's earlier state. */

@@ -91,8 +91,8 @@ describe.each(Array.from({ length: TABLES }, (_, i) => base + i))('with seed %i'
           );
         } else if (action < 8) {
           const key = probeKey(rng, entries);
-          cursor.seekForPrev(key);
-          at = visible.findLastIndex((entry) => compareKeys(entry.key, key) <= 0);
+          cursor.seekBefore(key);
+          at = visible.findLastIndex((entry) => compareKeys(entry.key, key) < 0);
         } else if (action % 2 === 0 || (action < 20 && walk % 2 === 0)) {
           cursor.next();
           at++;

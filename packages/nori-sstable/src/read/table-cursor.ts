@@ -208,16 +208,6 @@ export class TableCursor {
     this.#skipForward();
   }
 
-  /** Moves to the last entry with a key <= `key`. Among several versions, that is the oldest. */
-  seekForPrev(key: Uint8Array): void {
-    this.#unposition();
-    // No sequence number is below 0: this finds the first entry of a greater key.
-    this.#seek(key, -1);
-    if (this.#valid) this.#stepBackward();
-    else this.#enterLast();
-    this.#skipBackward();
-  }
-
   /** Moves to the last entry with a key < `key`. It reads no block after the one that would hold `key`. */
   seekBefore(key: Uint8Array): void {
     this.#unposition();

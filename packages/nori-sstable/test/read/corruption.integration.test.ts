@@ -3,7 +3,6 @@ import { crc32c, readU32LE, readU64LE, writeU32LE, writeU64LE, writeVarint } fro
 import type { MemoryFileSystem } from 'nori-io/memory';
 import { Rng, seedFromEnv } from 'nori-testkit';
 import { describe, expect, test } from 'vitest';
-import { compareKeys } from '../../src/compare.js';
 import { BlockCache, SSTableError, SSTableReader, type TableEntry } from '../../src/index.js';
 import {
   COMPRESSIONS,
@@ -157,8 +156,6 @@ test.each(VARIANTS)('lookups, cursors and verify name the corrupt block: %s', as
     const error = expect.objectContaining({ code, file: PATH, offset });
     expect(() => reader.get(entry!.key, entry!.seq)).toThrow(error);
     expect(() => reader.cursor().seek(entry!.key, entry!.seq)).toThrow(error);
-    const oldest = entriesOf(options).findLast(({ key }) => compareKeys(key, entry!.key) === 0)!;
-    if (oldest.seq === entry!.seq) expect(() => reader.cursor().seekForPrev(entry!.key)).toThrow(error);
     await expect(reader.verify()).rejects.toThrow(error);
     await reader.close();
   }

@@ -107,7 +107,7 @@ test.each(Object.entries(CURSORS))('a cursor continues after its values are deta
     cursor.seek(entries[16]!.key);
     expect(shown(cursor)).toBe(shown(entries[16]!));
     take(cursor);
-    cursor.seekForPrev(entries[14]!.key);
+    cursor.seekBefore(entries[15]!.key);
     expect(shown(cursor)).toBe(shown(entries[14]!));
     await table.close();
   }

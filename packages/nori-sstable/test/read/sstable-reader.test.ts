@@ -114,9 +114,7 @@ describe('cursors', () => {
     cursor.seek(utf8('user:0123'));
     cursor.seek(cursor.key);
     expect([cursor.valid, text(cursor.key), cursor.seq]).toEqual([true, 'user:0123', 123]);
-    cursor.seekForPrev(cursor.key);
-    expect([cursor.valid, text(cursor.key), cursor.seq]).toEqual([true, 'user:0123', 123]);
-    cursor.prev();
+    cursor.seekBefore(cursor.key);
     expect(text(cursor.key)).toBe('user:0122');
   });
 

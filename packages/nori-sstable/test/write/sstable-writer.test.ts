@@ -101,7 +101,7 @@ describe('limits', () => {
     expect(() => table.get(text)).toThrow(refused);
     expect(() => table.getExpected(text)).toThrow(refused);
     expect(() => table.cursor().seek(text)).toThrow(refused);
-    expect(() => table.cursor().seekForPrev(text)).toThrow(refused);
+    expect(() => table.cursor().seekBefore(text)).toThrow(refused);
   });
 
   test('allow the longest key, the largest numbers and a large value', async () => {
@@ -196,7 +196,7 @@ test('an empty table is valid and finds nothing', async () => {
   expect(cursor.valid).toBe(false);
   cursor.last();
   expect(cursor.valid).toBe(false);
-  cursor.seekForPrev(utf8('a'));
+  cursor.seekBefore(utf8('a'));
   expect(cursor.valid).toBe(false);
   cursor.next();
   cursor.prev();

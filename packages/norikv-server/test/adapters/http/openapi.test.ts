@@ -145,14 +145,11 @@ const VALID: Readonly<Record<string, { readonly body?: string; readonly search?:
 /** A node error for each status. CANCELLED has none, because the client has disconnected. */
 const FAILURES: readonly ErrorCodeName[] = ['RESOURCE_EXHAUSTED', 'INTERNAL', 'UNAVAILABLE', 'DEADLINE_EXCEEDED'];
 const FAILURES_OF_PATH: Readonly<Record<string, readonly ErrorCodeName[]>> = {
-  'PUT /kv/{key}': ['UNIMPLEMENTED'],
-  'GET /kv/': ['UNIMPLEMENTED', 'CONFLICT', 'COMPACTED'],
-  'GET /kv/{key}': ['UNIMPLEMENTED', 'CONFLICT', 'COMPACTED'],
-  '/view': ['UNIMPLEMENTED'],
-  '/txn': ['UNIMPLEMENTED', 'NOT_A_NUMBER', 'COMPACTED'],
-  '/increment/{key}': ['UNIMPLEMENTED', 'NOT_A_NUMBER', 'OUT_OF_RANGE'],
-  '/touch/{key}': ['UNIMPLEMENTED'],
-  '/watch': ['UNIMPLEMENTED', 'COMPACTED'],
+  'GET /kv/': ['CONFLICT', 'COMPACTED'],
+  'GET /kv/{key}': ['CONFLICT', 'COMPACTED'],
+  '/txn': ['NOT_A_NUMBER', 'COMPACTED'],
+  '/increment/{key}': ['NOT_A_NUMBER', 'OUT_OF_RANGE'],
+  '/watch': ['COMPACTED'],
 };
 
 test.each(operations.filter(({ name }) => name !== 'GET /ws/events'))(

@@ -160,8 +160,11 @@ func reset(v reflect.Value, seen visits) {
 
 // encodeJSON is json.Marshal, but also refuses what that would silently lose, and its error has the path.
 func encodeJSON(value any) ([]byte, error) {
-	if _, isBytes := value.([]byte); isBytes {
+	switch value.(type) {
+	case []byte:
 		return nil, errors.New("$ is a []byte, which would become base64; use Put, or json.RawMessage")
+	case Entry, *Entry:
+		return nil, errors.New("$ is an Entry; pass its Value to Put")
 	}
 	raw, isRaw := value.(json.RawMessage)
 	if v := reflect.ValueOf(value); value == nil || v.Kind() == reflect.Pointer && v.IsNil() || isRaw && raw == nil {

@@ -38,7 +38,7 @@ var (
 			{{}}, {Put("a", []byte{}, IfVersion(Version{}))}, {Delete("a", IfVersion(Version{}))},
 			{PutJSON("a", 1, MaxAttempts(1))}, {Increment("a", 1, IfAbsent())}, {Touch("a", 0)},
 			{Put("a", nil)}, {PutJSON("a", nil)}, {PutJSON("a", (*int)(nil))}, {PutJSON("a", []byte("1"))},
-			{PutJSON("a", json.RawMessage(nil))},
+			{PutJSON("a", json.RawMessage(nil))}, {PutJSON("a", Entry{})}, {PutJSON("a", &Entry{})},
 		},
 		[]Check{{}, HasVersion("a", Version{}), Absent(""), Present("")},
 		[][]Check{{{}}, {HasVersion("a", Version{})}},

@@ -118,6 +118,8 @@ final class RefusalTest {
   static void noCallIgnoresOrReplacesACondition(ScriptedNode node) {
     var other = new Version(1, 1);
     Touch touch = Touch.persist("a").ifVersion(VERSION);
+    var entry = new Entry(Bytes.of("a"), Bytes.of("1"), VERSION, 0);
+    ValueCodec<Object> anything = ValueCodec.of(Object::toString, text -> text);
     try (NoriClient db = Checks.builder(node).connect()) {
       List.<Runnable>of(
           () -> db.put(PUT.ifVersion(VERSION).ifVersion(other)),
@@ -133,6 +135,11 @@ final class RefusalTest {
           () -> db.transactVoid(tx -> tx.write(touch)),
           () -> db.scan().prefix("tenant:").prefix("user:").count(),
           () -> db.scan().prefix("day:").after("2").iterator(),
+          () -> db.scan().from("").before("b").iterator(),
+          () -> db.scan().after(new byte[0]).count(),
+          () -> db.scan().before("").page(),
+          () -> db.put(Put.of("a", entry, anything)),
+          () -> db.put(Put.of("a", java.util.Optional.of(entry), anything)),
           () -> db.watch().open(),
           () -> Checks.builder(node).serverName("").connect(),
           () -> Checks.builder(node).ca("").connect(),

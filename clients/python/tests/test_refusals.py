@@ -32,8 +32,8 @@ CALLS: dict[str, dict[str, Any]] = {
 # What a failed lookup or an unset variable yields for each condition and selection.
 ABSENT: dict[str, list[Any]] = {
     **{name: [None, ""] for name in ("if_version", "version", "if_absent", "absent", "present", "atomic", "check")},
-    **{name: [None, "", b""] for name in ("key", "prefix")},
-    **{name: [None] for name in ("min", "max", "end")},
+    **{name: [None, "", b""] for name in ("key", "prefix", "start", "start_after", "end")},
+    **{name: [None] for name in ("min", "max")},
     "keys": [None, [None], [""]],
     "prefixes": [None, [], [None], ["a", ""]],
     "checks": [None, [None]],
@@ -41,7 +41,7 @@ ABSENT: dict[str, list[Any]] = {
 OTHER_PARAMETERS = {
     *("self", "value", "default", "function", "operations", "reads", "writes", "by", "all", "cursor"),
     *("ttl", "keep_ttl", "timeout", "consistency", "max_staleness", "max_attempts", "progress_interval", "limit"),
-    *("start", "start_after", "reverse", "keys_only", "snapshot", "with_expiry", "with_versions", "initial"),
+    *("reverse", "keys_only", "snapshot", "with_expiry", "with_versions", "initial"),
     *("expiries", "endpoints", "connect_timeout", "tls", "token", "cluster_id", "lazy", "pipeline_upgrade"),
     *("pending_operations_max", "pending_bytes_max", "ca", "ca_file", "server_name"),
 }
@@ -113,6 +113,13 @@ class RefusalsTest(unittest.TestCase):
                 if name in CALLS:
                     await self.check_call(name, getattr(norikv, name))
             self.assertEqual((self.node.frames, self.node.watches.qsize()), ([], 0))
+
+    def test_an_entry_is_no_json_value(self) -> None:
+        version = norikv.Version(1, 2)
+        with norikv.Client(self.node.address, timeout=2, connect_timeout=60) as db:
+            for entry in (norikv.Entry(b"k", b"1", version), norikv.CounterEntry(1, version, None)):
+                with self.assertRaisesRegex(norikv.InvalidArgumentError, "is an entry"):
+                    db.put_json("k", entry)
 
     def test_no_call_sends_anything(self) -> None:
         with norikv.Client(self.node.address, timeout=60, connect_timeout=60) as db:

@@ -87,9 +87,9 @@ class ValuesTest(unittest.TestCase):
 
     def test_a_forged_cursor_never_widens_the_range(self) -> None:
         for reverse, key in ((False, b"a"), (False, b"c"), (True, b"z")):
-            request = scan_request(OMITTED, None, "c", "e", reverse)
+            request = scan_request(OMITTED, OMITTED, "c", "e", reverse)
             apply_cursor(request, f" {encode_cursor(request, key)}\n")
-            self.assertEqual(request, scan_request(OMITTED, None, "c", "e", reverse))
+            self.assertEqual(request, scan_request(OMITTED, OMITTED, "c", "e", reverse))
 
     def test_each_pair_of_writes_merges_as_specified(self) -> None:
         writes = {

@@ -507,16 +507,12 @@ export class NoriLevel<KDefault = string, VDefault = string> extends AbstractLev
   async _clear(options: LevelRange & { readonly limit: number; readonly snapshot?: LevelSnapshot }): Promise<void> {
     await asLevel(async () => {
       this.#check(options, LEVEL_CLEAR);
-      if (options.limit < 0 && options.snapshot === undefined && this.#holdsMany(options)) {
-        const { lower, upper } = rangeOf(rangeOptions(options));
-        return this.lsm.deleteRange({ gte: lower, ...(upper && { lt: upper }) });
-      }
+      const { limit, snapshot, reverse } = options;
+      const { lower, upper } = rangeOf(rangeOptions(options));
+      const range = { gte: lower, ...(upper && { lt: upper }) };
+      if (limit < 0 && snapshot === undefined && this.#holdsMany(options)) return this.lsm.deleteRange(range);
       let batch: BatchOperation[] = [];
-      const { limit, snapshot } = options;
-      const range = Object.fromEntries(
-        Object.entries(rangeOptions(options)).filter(([, value]) => value !== undefined),
-      );
-      for await (const [key] of this.lsm.scan({ ...range, ...readOptions(snapshot), limit })) {
+      for await (const [key] of this.lsm.scan({ ...range, ...readOptions(snapshot), limit, reverse })) {
         batch.push({ type: 'delete', key });
         if (batch.length < CLEAR_KEYS) continue;
         await this.lsm.batch(batch);

@@ -31,7 +31,7 @@ import {
   checkOptions,
   checkRange,
   checkReadOptions,
-  checkScanEnd,
+  checkScanBounds,
   checkWriteOptions,
   refuseSurplus,
 } from './base/option-check.js';
@@ -457,7 +457,7 @@ export abstract class KeyedStore {
   #checkScan(options: KeyBounds, extra: unknown): void {
     this.#assertOpen();
     checkRange(options, SCAN);
-    checkScanEnd(options);
+    checkScanBounds(options);
     checkOptions(extra, AFTER_RANGE);
   }
 

@@ -27,19 +27,19 @@ test.each([
   expect(await db.values().all()).toEqual(['old', 'old']);
 });
 
-test('Lsm refuses a surplus argument, an undefined keyspace, and an undefined end of a scan', async () => {
+test('Lsm refuses a surplus argument, an undefined keyspace, and an unset bound of a scan', async () => {
   const { lsm } = await open();
   await lsm.put('a', 'old');
   await expect(lsm.put('a', 'new', undefined, { ifAbsent: true })).rejects.toThrow('too many arguments');
   await expect(lsm.delete('a', {}, { ifVersion: 9 })).rejects.toThrow('too many arguments');
   await expect(lsm.batch([{ type: 'delete', key: 'a', keyspace: undefined }])).rejects.toThrow('keyspace');
-  for (const range of [
-    { gte: 'a', lt: undefined },
-    { gt: undefined, reverse: true },
-  ]) {
+  for (const range of [{ gte: 'a', lt: undefined }, { gt: undefined, lt: 'b' }, { gte: '' }]) {
     expect(() => [...lsm.scanSync(range)]).toThrow('is undefined');
   }
-  for (const range of [{ gt: undefined }, { prefix: 'a', lt: undefined }]) {
+  for (const range of [
+    { prefix: 'a', gt: '' },
+    { prefix: 'a', lt: undefined },
+  ]) {
     expect([...lsm.scanSync({ ...range, as: 'text' })]).toEqual([['a', 'old']]);
   }
 });

@@ -36,7 +36,7 @@ test('a refusal names the nearest option, and sees the getters of a class', asyn
 });
 
 test("a read's undefined bound, an undefined ttlMs and an array callback's index are accepted", async () => {
-  expect(count({ fillCache: false, showExpired: true, gt: undefined })).toBe(4);
+  expect(count({ fillCache: false, showExpired: true, prefix: 'k', gt: undefined })).toBe(4);
   expect(KEYS.map(store.getSync, store)).toHaveLength(4);
   await store.put('k0', 'w', { ttlMs: undefined, ifAbsent: false });
   await db.deleteRange({ prefix: 'k1', keyspace: 'space' }, { durability: 'os' });

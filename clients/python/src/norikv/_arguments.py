@@ -7,7 +7,18 @@ from typing import Any, Optional, TypeVar
 
 from ._errors import InvalidArgumentError, with_keys
 from ._json import encode
-from ._types import Bytes, Consistency, Deletion, Entry, Seconds, Version, VersionLike, checked_version, quoted
+from ._types import (
+    Bytes,
+    Consistency,
+    CounterEntry,
+    Deletion,
+    Entry,
+    Seconds,
+    Version,
+    VersionLike,
+    checked_version,
+    quoted,
+)
 
 KEY_BYTES_MAX = 1024
 VALUE_BYTES_MAX = 1024 * 1024
@@ -61,6 +72,8 @@ def to_key(given: Bytes) -> bytes:
 
 def to_json(key: Bytes, value: object) -> bytes:
     try:
+        if isinstance(value, (Entry, CounterEntry)):
+            raise ValueError("$ is an entry; pass its json(), or a counter's value")
         return encode(value)
     except (ValueError, RecursionError) as cause:
         message = f"The value for key {quoted(to_key(key))} has no JSON form, and was not written: {cause}"

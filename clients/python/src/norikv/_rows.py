@@ -252,11 +252,10 @@ def scan_request(
     request = ScanRequest(prefix=to_prefix(prefix), reverse=to_flag("reverse", reverse))
     request.with_expiry = to_flag("with_expiry", with_expiry)
     request.keys_only = to_flag("keys_only", keys_only)
-    # The bound at which the scan starts may be None, as it is for the first page of a loop.
-    far = {"start": start, "start_after": start_after} if reverse else {"end": end}
-    unset = [name for name, bound in far.items() if bound is None]
-    if unset and not request.prefix and all(bound is None or bound is OMITTED for bound in far.values()):
-        raise missing(unset[0], None, "The range would reach to the last key. Add a prefix, or omit it")
+    # Beside a prefix a bound may be unset, as it is for the first page of a loop.
+    for name, bound in () if request.prefix else (("start", start), ("start_after", start_after), ("end", end)):
+        if bound in (None, "", b""):
+            raise missing(name, bound, "Add a prefix, or omit it")
     start, start_after, end = (None if bound is OMITTED else bound for bound in (start, start_after, end))
     if start_after is not None:
         if start is not None:

@@ -70,12 +70,11 @@ export const refuseSurplus = (): never => {
   throw invalid('Nothing was written: there are too many arguments. Pass one options object');
 };
 
-/** The bound at which a scan starts may be undefined, as it is for the first page of a loop. */
-export const checkScanEnd = (range: KeyBounds & { readonly reverse?: boolean | undefined }): void => {
-  const names = range.reverse ? (['gte', 'gt'] as const) : (['lte', 'lt'] as const);
-  const unset = names.find((name) => name in range);
-  if (unset === undefined || 'prefix' in range || names.some((name) => range[name] !== undefined)) return;
-  throw invalid(
-    `Nothing was read: ${unset} is undefined, so the scan would reach to the last key. Add a prefix, or omit it`,
-  );
+const BOUNDS = ['gte', 'gt', 'lte', 'lt'] as const;
+
+/** Beside a prefix a bound may be unset, as it is for the first page of a loop. */
+export const checkScanBounds = (range: KeyBounds): void => {
+  const unset =
+    !('prefix' in range) && BOUNDS.find((name) => name in range && (range[name] === undefined || range[name] === ''));
+  if (unset) throw invalid(`Nothing was read: ${unset} is undefined or empty. Add a prefix, or omit it`);
 };

@@ -5,6 +5,8 @@ import type { ScanRange } from './scan-pages.js';
 import type { Bytes, KeyRange } from './types.js';
 import { keyText } from './values.js';
 
+const BOUNDS = ['gte', 'gt', 'lte', 'lt'] as const;
+
 /** The first key after all those with a prefix, both as {@link binaryText}. */
 const successorOf = (prefix: string): string =>
   prefix.replace(/([^\xff])\xff*$/, (_, last: string) => String.fromCharCode(last.charCodeAt(0) + 1));
@@ -19,11 +21,9 @@ export const checkPrefix = (prefix: Bytes | undefined): void => {
  * @throws NoriError `INVALID_ARGUMENT`
  */
 export const checkBounds = (range: ScanRange, given: KeyRange): void => {
-  // The other bound may be undefined, as it is for the first page of a loop.
-  const unset = (range.reverse ? ['gte', 'gt'] : ['lte', 'lt']).find((name) => name in given);
-  if (unset && range.prefix.length === 0 && (range.reverse ? range.start : range.end) === undefined) {
-    throw invalidArgument(`${unset} is undefined, so the range would reach to the last key. Add a prefix, or omit it`);
-  }
+  // Beside a prefix a bound may be unset, as it is for the first page of a loop.
+  const unset = range.prefix.length === 0 && BOUNDS.find((name) => name in given && !given[name]?.length);
+  if (unset) throw invalidArgument(`${unset} is undefined or empty, so it bounds nothing. Add a prefix, or omit it`);
   if ((range.start ?? range.end) === undefined) return;
   const [prefix, start = '', end] = [range.prefix, range.start, range.end].map((bound) => bound && binaryText(bound));
   const low = range.startExclusive ? 'gt' : 'gte';

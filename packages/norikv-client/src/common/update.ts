@@ -137,10 +137,10 @@ export const jsonUpdater = <T>(key: Bytes, updater: ActionUpdater<T, T>): Update
     // The loop explains a missing result.
     if (value === KEEP || value === DELETE || value === undefined) return value as UpdateAction;
     const text = encodeJson(key, value);
-    if (typeof current !== 'object' || current === null || /^([[{]|null)/.test(text)) return text;
+    if (typeof current !== 'object' || current === null || /^[[{]/.test(text)) return text;
     throw invalidArgument(
-      `The update function returned a scalar for the object or array at key ${keyText(key)}, as push or an assignment ` +
-        'does, and it was not written. Return the whole value. To change its type, use update',
+      `The update function returned null or a scalar for the object or array at key ${keyText(key)}, and it was not ` +
+        'written. Return the whole value, KEEP or DELETE. To change its type, use update',
     );
   };
 };

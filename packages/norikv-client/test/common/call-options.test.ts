@@ -17,7 +17,7 @@ const PREFIX = { prefix: EMPTY };
 const VERSION = { ifVersion: [undefined, null, '', {}] };
 const CONDITIONS = { ...VERSION, ifAbsent: [undefined, null, ''] };
 const BOUNDS = { by: [undefined, null], min: [undefined, null], max: [undefined, null] };
-const RANGE = { ...PREFIX, lt: [undefined], lte: [undefined] };
+const RANGE = { ...PREFIX, gt: EMPTY, gte: EMPTY, lt: EMPTY, lte: EMPTY };
 const WATCHED = {
   ...PREFIX,
   key: EMPTY,

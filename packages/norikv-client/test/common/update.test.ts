@@ -44,12 +44,26 @@ test('updateJson refuses a scalar in place of an object or array', async () => {
   await db.putJson('record', { n: 1 });
   const invalid = [
     db.updateJson('list', (list) => list.push(1)),
-    ...['text', true, 1n, new Date()].map((n) => db.updateJson('record', (record) => (record.n = n))),
+    ...['text', true, 1n, null, new Date()].map((n) => db.updateJson('record', (record) => (record.n = n))),
   ];
   for (const error of await Promise.all(invalid.map(failure))) expect(error.message).toContain('whole value');
   expect(puts()).toHaveLength(2);
   await db.updateJson('list', () => ({}), { ttlMs: null });
-  await db.updateJson('record', () => null, { ttlMs: null });
+});
+
+test('a JSON write refuses an entry in place of its value', async () => {
+  const { db, puts } = await start();
+  await db.putJson('k', { value: 1, version: 2 });
+  const entry = await db.get('k', { as: 'json' });
+  const calls = [
+    async () => db.putJson('k', entry),
+    async () => db.putJson('k', { ...entry, n: 1 }),
+    () => db.updateJson('k', () => entry),
+    () => db.transact((tx) => tx.putJson('k', entry)),
+  ];
+  for (const call of calls) await expect(call()).rejects.toThrow('Pass its value');
+  expect(puts()).toHaveLength(1);
+  await db.putJson('k', { entry });
 });
 
 test('an unknown outcome is not repeated', async () => {

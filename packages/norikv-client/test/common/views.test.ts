@@ -508,7 +508,9 @@ test('a bound must have the prefix, and the lower one must not be above the uppe
   expect(page).not.toHaveBeenCalled();
   await expect(db.page({ gte: undefined, reverse: true })).rejects.toThrow('gte is undefined');
   await db.count({ prefix: 'a', gte: undefined, lt: undefined });
-  await db.count({ gt: undefined });
+  for (const range of [{ gt: undefined, lt: 'b' }, { gte: '' }, { lt: new Uint8Array(0), reverse: true }]) {
+    await expect(db.page(range)).rejects.toThrow('Add a prefix');
+  }
   await db.count({ gt: 'a', lt: 'a' });
   await db.count({ prefix: 'a\u00e9', gt: '', lt: 'a\u00ea' });
   await db.count({ prefix: Uint8Array.of(1, 255), lt: Uint8Array.of(2) });

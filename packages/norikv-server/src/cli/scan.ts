@@ -73,9 +73,10 @@ export const scanCommand = (): Command =>
       });
     });
 
-/** As in the REST API. An empty key is no bound, so that a script's first page needs no special case. */
+/** As in the REST API. Beside a prefix an empty key is no bound, for a script's first page. */
 const boundsOf = ({ prefix, start, after, reverse }: ScanFlags): Pick<ScanOptions, 'gt' | 'gte' | 'lt'> => {
-  if (reverse && start === '' && prefix === undefined) throw usageFailure('--start is empty; add --prefix, or omit it');
+  if (prefix === undefined && (start === '' || after === ''))
+    throw usageFailure(`${start === '' ? '--start' : '--after'} is empty; add --prefix, or omit it`);
   const lower = start ? { gte: start } : {};
   if (!after) return lower;
   if (reverse) return { ...lower, lt: after };

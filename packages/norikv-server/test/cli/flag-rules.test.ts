@@ -103,7 +103,8 @@ test('a flag is no value, unless it follows an equals sign', () => {
 
 test.each([
   [['put', 'k', 'v', '--ttl', '1M'], '--ttl'],
-  [['scan', '--reverse', '--start', ''], '--start is empty'],
+  [['scan', '--start', ''], '--start is empty'],
+  [['scan', '--after', ''], '--after is empty'],
   [['config', 'check', '--encryption-key-once'], 'needs an encryption key'],
 ])('%j is refused before anything is sent', async (words, message) => {
   await expect(parse(words)).rejects.toThrow(message);

@@ -17,6 +17,9 @@ const STRAY_BODY_BYTES_MAX = 64 * 1024;
 const WRITE_HEADER =
   /^(x-)?(if(?!rame)|only-?if|norikv|expect.|expir|idempoten|(etag|cas|nx|(content-)?range)$)|(match|method-override|dry-?run)$|\bttl\b/;
 
+/** In Cache-Control. Browsers send `max-age=0` on their own. */
+const LIFETIME = /max-?age="?0*[1-9]/i;
+
 /**
  * For a write.
  * @param refusal the message for If-Match and If-None-Match. Undefined if the route evaluates them
@@ -29,7 +32,7 @@ export const refuseIgnoredHeaders = ({ headers }: IncomingMessage, refusal?: str
       // No version has these tags, so the write would always be applied.
       if (name === 'if-none-match' && /^"\*?"$/.test(headers[name]!))
         throw invalid('If-None-Match takes a quoted version, or * without quotes');
-    } else if (WRITE_HEADER.test(name)) {
+    } else if (WRITE_HEADER.test(name) || (name === 'cache-control' && LIFETIME.test(headers[name]!))) {
       throw invalid(
         `The header ${excerpt(name)} is not supported, and nothing was written. Remove it. ` +
           'A key takes its condition as if_version, if_absent, If-Match or If-None-Match, and its TTL as ttl_ms',

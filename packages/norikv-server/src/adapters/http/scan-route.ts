@@ -168,13 +168,10 @@ export const sendScan = async (
   const problem = after && keyProblem(after);
   if (problem !== undefined) throw problem;
   const standard = `omit it for ${LIMITS.scanLimitDefault}`;
-  // The near bound may be empty, as it is for the first page of a script, and so may both, as in a blank form.
-  const far = isOn('reverse') ? 'start' : 'end';
-  if (query.get(far) === '' && query.get(far === 'end' ? 'start' : 'end') && !query.has('prefix'))
-    throw new NodeError(
-      'INVALID_ARGUMENT',
-      `${far} is empty, so the range would reach to the last key: add a prefix, or omit it`,
-    );
+  // Beside a prefix a bound may be empty, as it is for the first page of a script.
+  const unset = !query.has('prefix') && (['start', 'end', 'after'] as const).find((name) => query.get(name) === '');
+  if (unset)
+    throw new NodeError('INVALID_ARGUMENT', `${unset} is empty, so it bounds nothing: add a prefix, or omit it`);
   const scan: ScanQuery = {
     ...freshnessOf(query),
     prefix: bytesParameter(search, 'prefix') ?? NO_BYTES,

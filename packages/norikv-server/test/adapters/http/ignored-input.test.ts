@@ -55,6 +55,11 @@ test.each(WRITES)('$method $path refuses the headers that it would ignore', asyn
   for (const name of [...names, 'content-range', 'x-http-method-override', 'ttl-ms', 'x-cache-ttl', 'x-dry-run']) {
     expect(await send(route.method, targetOf(route), { [name]: '1' }, body)).toMatch(new RegExp(`^400 .*${name}`));
   }
+  for (const value of ['max-age=60', 'public, S-MaxAge="060"']) {
+    expect(await send(route.method, targetOf(route), { 'cache-control': value }, body)).toMatch(/^400 .*cache-control/);
+  }
+  const fromBrowser = { 'cache-control': 'no-cache, max-age=0', 'x-ttl': '1' };
+  expect(await send(route.method, targetOf(route), fromBrowser, body)).toMatch(/^400 .*x-ttl/);
   for (const headers of [{ 'if-match': '' }, { 'if-none-match': '' }, { 'if-none-match': '""' }]) {
     expect(await send(route.method, targetOf(route), headers, body)).toMatch(/^400 .*-Match/);
   }

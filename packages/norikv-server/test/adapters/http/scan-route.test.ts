@@ -35,7 +35,7 @@ const BYTES = Array.from({ length: 256 }, (_, byte) => `%${byte.toString(16).pad
 
 test('a page has keys, values and versions in byte order', async () => {
   await put('b', 'a');
-  for (const path of ['/kv/?limit=9', '/kv?limit=9', '/kv/?after=&start=&end=']) {
+  for (const path of ['/kv/?limit=9', '/kv?limit=9', '/kv/?start=a']) {
     const { status, headers, text } = await get(path);
     expect([status, headers.get('content-type')]).toEqual([200, 'application/json; charset=utf-8']);
     expect(JSON.parse(text)).toEqual({
@@ -160,7 +160,11 @@ test('empty pages are followed until one has an entry, except within a hash tag'
     const step = token.length === 0 ? 0 : token[1]! - 96;
     return { entries: step === 3 ? [entry] : [], nextToken: Uint8Array.of(1, 97 + step) };
   };
-  expect(await page('/kv/?after=')).toMatchObject({ entries: [{ key: 'd' }], after: 'd', next: '/kv/?after=d' });
+  expect(await page('/kv/?limit=1')).toMatchObject({
+    entries: [{ key: 'd' }],
+    after: 'd',
+    next: '/kv/?limit=1&after=d',
+  });
   expect((await get('/kv/?format=text')).text).toBe('d\tv\n');
   expect(await page('/kv/?prefix=%7Bt%7D')).toEqual({ entries: [], after: 'a', next: '/kv/?prefix=%7Bt%7D&after=a' });
 });
@@ -182,8 +186,8 @@ test('count=true counts the whole range', async () => {
   }
 });
 
-test('a range without a prefix refuses an empty bound to end at', async () => {
+test('a range without a prefix refuses an empty bound', async () => {
   const statusOf = async (query) => (await get(`/kv/?${query}`)).status;
-  const queries = ['start=a&end=', 'start=&end=b&reverse=true', 'start=&end=b', 'prefix=a&start=a&end='];
-  expect(await Promise.all(queries.map(statusOf))).toEqual([400, 400, 200, 200]);
+  const queries = ['start=a&end=', 'start=&end=b', 'after=&end=b', 'prefix=a&start=&end=&after='];
+  expect(await Promise.all(queries.map(statusOf))).toEqual([400, 400, 400, 200]);
 });

@@ -12,6 +12,8 @@ final class ScanBounds {
     ByteString start = range.getStart();
     ByteString end = range.getEnd();
     String low = range.getStartExclusive() ? "after" : "from";
+    if (prefix.isEmpty() && range.hasStart() && start.isEmpty()) throw isEmpty(low);
+    if (prefix.isEmpty() && range.hasEnd() && end.isEmpty()) throw isEmpty("before");
     if (!start.isEmpty() && !start.startsWith(prefix)) throw lacksPrefix(low, start, prefix);
     if (!range.hasEnd()) return;
     if (!end.startsWith(prefix) && !end.equals(successorOf(prefix))) throw lacksPrefix("before", end, prefix);
@@ -19,6 +21,10 @@ final class ScanBounds {
       throw NoriException.invalid(low + "(" + Bytes.quote(start) + ") is above before(" + Bytes.quote(end)
           + "), which selects no key. The lower bound is " + low + ", also with reverse");
     }
+  }
+
+  private static NoriException isEmpty(String name) {
+    return NoriException.invalid("The key of " + name + "() is empty. Add a prefix, or omit the call");
   }
 
   private static NoriException lacksPrefix(String name, ByteString bound, ByteString prefix) {

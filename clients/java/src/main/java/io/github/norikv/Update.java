@@ -54,7 +54,8 @@ public final class Update {
 
   static <T> T required(@Nullable T value) {
     if (value != null) return value;
-    throw NoriException.invalid("The function of the update returned null, so it was not applied. Return the value");
+    throw NoriException.invalid("The function of the update returned null, so it was not applied. Return the value. "
+        + "To delete the key, return UpdateAction.delete() from compute");
   }
 
   /**

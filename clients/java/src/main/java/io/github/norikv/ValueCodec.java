@@ -3,6 +3,7 @@ package io.github.norikv;
 import com.google.protobuf.ByteString;
 import io.github.norikv.NoriException.Code;
 import java.util.Objects;
+import java.util.Optional;
 
 /**
  * Converts objects to and from text, usually JSON, with the application's own library:
@@ -10,7 +11,7 @@ import java.util.Objects;
  * <pre>{@code ValueCodec<Show> shows = ValueCodec.of(gson::toJson, json -> gson.fromJson(json, Show.class));}</pre>
  *
  * <p>A conversion that throws or returns null causes {@link NoriException.Code#INVALID_ARGUMENT}, which names the key.
- * So does a value that is a future, or a collection with one.
+ * So does a value that is an {@link Entry}, a future, or a collection with one.
  *
  * @param <T> the type of the objects
  */
@@ -56,6 +57,9 @@ public final class ValueCodec<T> {
   ByteString encode(ByteString key, T value) {
     return convert("encode", key, value, each -> {
       UnfinishedWork.refuseFutures(Objects.requireNonNull(each, "it is null"));
+      if ((each instanceof Optional<?> found ? found.orElse(null) : each) instanceof Entry) {
+        throw new IllegalArgumentException("it is an Entry; pass its value");
+      }
       return Bytes.of(encoder.apply(each));
     });
   }

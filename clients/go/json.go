@@ -44,11 +44,11 @@ func (e Entry) decode(target any) error {
 }
 
 // PutJSON is like [Put], but encodes the value with [encoding/json.Marshal]. It refuses what that would lose: NaN,
-// invalid UTF-8, and a struct with content but without exported fields. It also refuses nil, a nil pointer and a
-// []byte; to store null or encoded JSON, pass an [encoding/json.RawMessage].
+// invalid UTF-8, and a struct with content but without exported fields. It also refuses nil, a nil pointer or map,
+// and a []byte; to store null or encoded JSON, pass an [encoding/json.RawMessage].
 func PutJSON(key string, value any, options ...PutOption) Operation {
 	encoded, err := encodeJSON(value)
-	put := Put(key, encoded, options...)
+	put := putOf(key, encoded, options)
 	if err != nil {
 		failure := invalid("The value for key %s has no JSON form, and was not written: %v", quoted(key), err)
 		failure.cause, put.err = err, failure

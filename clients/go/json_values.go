@@ -167,7 +167,8 @@ func encodeJSON(value any) ([]byte, error) {
 		return nil, errors.New("$ is an Entry; pass its Value to Put")
 	}
 	raw, isRaw := value.(json.RawMessage)
-	if v := reflect.ValueOf(value); value == nil || v.Kind() == reflect.Pointer && v.IsNil() || isRaw && raw == nil {
+	v := reflect.ValueOf(value)
+	if value == nil || (v.Kind() == reflect.Pointer || v.Kind() == reflect.Map) && v.IsNil() || isRaw && raw == nil {
 		return nil, errors.New(`$ is nil; to store null, pass json.RawMessage("null")`)
 	}
 	text, err := json.Marshal(value)
@@ -175,7 +176,7 @@ func encodeJSON(value any) ([]byte, error) {
 	if err == nil && !bytes.Contains(text, []byte("{}")) && !bytes.Contains(text, []byte(`\ufffd`)) {
 		return text, nil
 	}
-	switch loss := findLoss(reflect.ValueOf(value), visits{}); {
+	switch loss := findLoss(v, visits{}); {
 	case loss == "":
 		return text, err
 	case err == nil:

@@ -61,7 +61,7 @@ type Result struct {
 
 // Put writes a value and returns its version. It refuses nil; an empty value is []byte{}.
 func (c *Client) Put(ctx context.Context, key string, value []byte, options ...PutOption) (Version, error) {
-	return c.put(ctx, Put(key, value, options...))
+	return c.put(ctx, putOf(key, value, options))
 }
 
 func (c *Client) put(ctx context.Context, put Operation) (Version, error) {
@@ -194,8 +194,14 @@ type Operation struct {
 	changedAt int64
 }
 
-// Put returns a put for [Txn.Then], [Client.Atomic] or [Client.Batch]. It refuses a nil value.
+// Put returns a put for [Txn.Then], [Client.Atomic] or [Client.Batch]. It refuses a nil value. It copies the value,
+// so the caller may reuse its buffer for the next put.
 func Put(key string, value []byte, options ...PutOption) Operation {
+	return putOf(key, slices.Clone(value), options)
+}
+
+// putOf is [Put] for a value that stays unchanged until the put has been sent.
+func putOf(key string, value []byte, options []PutOption) Operation {
 	put := Operation{row: row{kind: kindPut, key: key, value: value}, err: checkKey(key)}
 	if value == nil {
 		put.err = invalid("The value is nil, as after a failed lookup or a scan with KeysOnly, and was not written. " +

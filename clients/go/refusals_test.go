@@ -38,6 +38,7 @@ var (
 			{{}}, {Put("a", []byte{}, IfVersion(Version{}))}, {Delete("a", IfVersion(Version{}))},
 			{PutJSON("a", 1, MaxAttempts(1))}, {Increment("a", 1, IfAbsent())}, {Touch("a", 0)},
 			{Put("a", nil)}, {PutJSON("a", nil)}, {PutJSON("a", (*int)(nil))}, {PutJSON("a", []byte("1"))},
+			{PutJSON("a", map[string]int(nil))},
 			{PutJSON("a", json.RawMessage(nil))}, {PutJSON("a", Entry{})}, {PutJSON("a", &Entry{})},
 		},
 		[]Check{{}, HasVersion("a", Version{}), Absent(""), Present("")},
@@ -223,5 +224,14 @@ func TestAStoredEmptyValueIsNotNil(t *testing.T) {
 	}
 	if readResultOf("a", &norikvpb.GetResponse{}).Value != nil {
 		t.Error("an absent key has a value")
+	}
+}
+
+func TestPutCopiesItsValue(t *testing.T) {
+	buffer := []byte("first")
+	put := Put("a", buffer)
+	copy(buffer, "later")
+	if string(put.value) != "first" {
+		t.Errorf("the put has the value %q", put.value)
 	}
 }

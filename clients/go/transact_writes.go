@@ -1,7 +1,6 @@
 package norikv
 
 import (
-	"bytes"
 	"cmp"
 	"fmt"
 	"regexp"
@@ -13,7 +12,7 @@ import (
 
 // Put buffers a put of a copy of the value. The options are [TTL] and [KeepTTL].
 func (tx *Tx) Put(key string, value []byte, options ...PutOption) error {
-	return tx.write(Put(key, bytes.Clone(value), options...))
+	return tx.write(Put(key, value, options...))
 }
 
 // Delete buffers a delete.

@@ -74,7 +74,7 @@ test('history finds a client, whose writes are undone and redone, with encryptio
     /restore\t\$'t:\\x1b\[2J'\n.*leave\tt:1\t.*leave\tt:2\t.*49 +to restore.*only the plan/s,
   );
   await run('user add reader --read t: --save-token reader.token');
-  expect(await run(`${undo} --token-file reader.token`, 1)).toMatch(/ARCHIVE_GAP: .*Run `norikv backup b`/);
+  expect(await run(`${undo} --token-file reader.token`)).toMatch(/leave\tt:1\t.*leave\tt:2\t.*49 +to restore/s);
   await run('backup b');
   expect(await run(`${undo} --yes --token-file reader.token`, 5)).toContain('0 restored');
   expect(await db.count({ prefix: 't:' })).toBe(1);

@@ -50,7 +50,7 @@ test('status reports whether a node is safe to stop, and --fail-on-critical fail
   const typo = await status([1], '--safe-to-stop', 'm3');
   expect([typo.code, typo.stderr]).toEqual([2, expect.stringContaining('Nodes: n1, n2, n3')]);
   const twice = await status([1], '--safe-to-stop', 'n2', '--safe-to-stop', 'n3');
-  expect([twice.code, twice.stderr]).toEqual([2, expect.stringContaining('one node at a time')]);
+  expect([twice.code, twice.stderr]).toEqual([2, expect.stringContaining('give it once')]);
 
   const stopped = cluster.expectExit(3)!;
   stopped.signal('SIGTERM');

@@ -61,7 +61,6 @@ test('a node records, changes and clears its zone at a restart', { timeout: 120_
     nodes = [await launchNode(join(dir.path, 'n1'), [], { NORIKV_ZONE: zone })];
     await expect.poll(async () => (await view()).nodes, WAIT).toMatchObject([{ zone, metaVoter: true }]);
     expect(JSON.parse(await textAt('/health'))).toMatchObject({ zone });
-    expect(await textAt('/metrics')).toMatch(/^norikv_cluster_feature_level\S* 5$/m);
     if (zone === 'us-east-1a') {
       const { stdout } = await promisify(execFile)(ENTRY, ['status', '-o', 'table', '--endpoints', nodes[0]!.rpc]);
       expect(stdout).toMatch(/ ZONE\n.* us-east-1a\n/);

@@ -231,7 +231,7 @@ func TestPutCopiesItsValue(t *testing.T) {
 	buffer := []byte("first")
 	put := Put("a", buffer)
 	copy(buffer, "later")
-	if string(put.value) != "first" {
-		t.Errorf("the put has the value %q", put.value)
+	if string(put.row.value) != "first" {
+		t.Errorf("the put has the value %q", put.row.value)
 	}
 }

@@ -28,21 +28,6 @@ const unfinishedIn = (result: unknown): unknown[] => {
   return Array.isArray(result) ? result.filter((each) => typeof each?.then === 'function') : [];
 };
 
-const isWrite = (value: unknown): boolean => {
-  const { type, key } = (value ?? {}) as { type: string; key: unknown };
-  return key !== undefined && ['put', 'delete', 'increment', 'touch'].includes(type);
-};
-
-/** Refuses a result that was meant to abort or to write. After a write through `tx`, such objects may be data. */
-const checkResult = (result: unknown, hasWritten: boolean): void => {
-  if (result instanceof Error) {
-    throw invalidArgument('The function returned an error, so the transaction was not applied. Throw it instead');
-  }
-  if (!hasWritten && [(result as { writes?: unknown } | null)?.writes ?? result].flat().some(isWrite)) {
-    throw invalidArgument('The function returned a write, so the transaction was not applied. Write through tx');
-  }
-};
-
 /**
  * Runs `work` and commits its writes, and starts over after a conflict.
  *
@@ -109,7 +94,9 @@ export const runTransact = async <Result>(
       else ended.catch(ignore);
     }
     run.failure ??= run.ignoredError;
-    if (run.failure === undefined) checkResult(result, run.buffer.writes.size > 0);
+    if (run.failure === undefined && result instanceof Error) {
+      throw invalidArgument('The function returned an error, so the transaction was not applied. Throw it instead');
+    }
     if (run.failure === undefined && run.buffer.writes.size + run.buffer.checks.length > 0) {
       // A commit that the deadline interrupts has an unknown outcome, so stop while the outcome is certain.
       timeLeft(Math.min(4 * commitMs, timeoutMs / 4));

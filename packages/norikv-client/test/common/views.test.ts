@@ -51,12 +51,10 @@ const start = () => {
 };
 
 describe('transact', () => {
-  test('refuses a function that returns its writes or an error', async () => {
+  test('refuses a function that returns an error, but not one that returns data', async () => {
     const { db, sent } = start();
-    const write = { type: 'delete', key: 'a' };
-    for (const result of [write, [write], { writes: [write] }]) {
-      await expect(db.transact(() => result)).rejects.toThrow('returned a write');
-    }
+    const record = { type: 'delete', key: 'a' };
+    expect(await db.transact(() => record)).toBe(record);
     const failing = db.transact((tx) => {
       tx.delete('a');
       return new RangeError('no funds');

@@ -139,7 +139,7 @@ describe('gossip', () => {
     ['prefer', false],
   ] as const)('with tls=%s shows the node ID on the wire: %s', async (mode, isShown) => {
     let seen = '';
-    // Like a released node without the key, it closes the connection.
+    // Like an overloaded node, it closes the connection.
     const seed = createServer((socket) =>
       socket.once('data', (bytes) => {
         seen += bytes.toString('latin1');
@@ -151,7 +151,7 @@ describe('gossip', () => {
     const node = await nodeOf('a-secret-name', mode);
     await (await gossip(node)).join([`127.0.0.1:${(seed.address() as AddressInfo).port}`]);
     expect([seen.length > 40, seen.includes('a-secret-name')]).toEqual([true, isShown]);
-    expect(node.warnings).toEqual(isShown ? [] : [expect.stringMatching(/upgrade it/)]);
+    expect(node.warnings).toEqual(isShown ? [] : [expect.stringMatching(/stopping or overloaded/)]);
   });
 
   test('logs a wrong key once on both sides, and joins when the keys are corrected', async () => {

@@ -42,6 +42,7 @@ import {
   checkDelete,
   checkSublevel,
   checkValue,
+  guardLimit,
   guardSublevel,
   writeRefusal,
 } from './level-adapter/guarded-level.js';
@@ -204,7 +205,8 @@ export class NoriLevel<KDefault = string, VDefault = string> extends AbstractLev
         if (this.status === 'opening' && call.length > 0) call[0] = ownArgument(call[0]);
         return inherited.apply(this, call);
       };
-      Object.defineProperty(NoriLevel.prototype, name, { value, writable: true, configurable: true });
+      const method = isIterator ? guardLimit(value) : value;
+      Object.defineProperty(NoriLevel.prototype, name, { value: method, writable: true, configurable: true });
     }
     for (const name of ['keyEncoding', 'valueEncoding'] as const) {
       const value = guardEncoding(AbstractLevel.prototype[name]);

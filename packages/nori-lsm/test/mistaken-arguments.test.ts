@@ -66,6 +66,9 @@ test.each([
     ['an object', () => db.put({ id: 1 }, 'new')],
     ['an object', () => db.batch([{ type: 'put', key: 'a', value: [{}] }])],
     ['an object', () => db.batch().put('a', {}, { valueEncoding: 'buffer' })],
+    ['or array', () => db.del(['a', 'b'])],
+    ['limit', () => db.iterator({ limit: Number.NaN })],
+    ['limit', () => db.sublevel('s').keys({ limit: '10' })],
     ['Set', () => db.put('a', { roles: new Set('x') }, { valueEncoding: 'json' })],
     ['Map', () => db.put('a', new Map([[1, 2]]), { valueEncoding: 'json' })],
   ];

@@ -22,13 +22,16 @@ const requireJson = (data: unknown): void => {
 };
 
 /** abstract-level's conformance suite requires an array of numbers to be stored as `1,2`. */
+const losesStructure = (data: unknown): boolean =>
+  Array.isArray(data) ? data.some((each) => typeof each !== 'number') : /\[object \w+\]/.test(String(data));
+
 const guarded = (encoding: Encoding): Encoding => {
   const encode = (data: unknown): unknown => {
     // abstract-level has already refused such a key or value.
     if (data === undefined || data === null) refuse('a bound is undefined or null. For none, omit it');
     if (encoding.name === 'json') requireJson(data);
-    else if (typeof data === 'object' && !ArrayBuffer.isView(data) && /\[object \w+\]/.test(String(data)))
-      refuse(`the encoding ${encoding.name} cannot store an object. Use the encoding json`);
+    else if (typeof data === 'object' && !ArrayBuffer.isView(data) && losesStructure(data))
+      refuse(`the encoding ${encoding.name} cannot store an object or array. Use the encoding json`);
     return encoding.encode(data);
   };
   return Object.assign(Object.create(encoding), { encode });

@@ -9,18 +9,29 @@ import { levelError, levelErrorOf } from './level-error.js';
 type Method = (...call: unknown[]) => unknown;
 type Hooked = { readonly hooks: { readonly prewrite: { readonly noop: boolean } } };
 type Guarded = Record<
-  'put' | 'del' | 'clear' | 'sublevel' | '_assertValidValue' | 'keyEncoding' | 'valueEncoding',
+  | 'put'
+  | 'del'
+  | 'clear'
+  | 'sublevel'
+  | '_assertValidValue'
+  | 'keyEncoding'
+  | 'valueEncoding'
+  | 'iterator'
+  | 'keys'
+  | 'values',
   Method
 >;
 
 const isObject = (options: unknown): options is Readonly<Record<string, unknown>> =>
   typeof options === 'object' && options !== null && !Array.isArray(options);
 
+const isLimit = (limit: unknown): boolean =>
+  limit === Number.POSITIVE_INFINITY || (Number.isInteger(limit) && (limit as number) >= -1);
+
 /** abstract-level would encode an undefined bound as text, and take an invalid limit for none. */
 export const checkClear = (options: unknown = {}, extra?: unknown): void => {
   if (extra !== undefined) throw levelErrorOf(invalid('Nothing was deleted: clear takes one object'));
-  const hasLimit = isObject(options) && 'limit' in options && options.limit !== Number.POSITIVE_INFINITY;
-  if (hasLimit && !(Number.isInteger(options.limit) && (options.limit as number) >= -1)) {
+  if (isObject(options) && 'limit' in options && !isLimit(options.limit)) {
     throw levelErrorOf(invalid('Nothing was deleted: the limit of clear must be an integer'));
   }
   if (!isObject(options) || BOUND_NAMES.some((name) => name in options && options[name] == null)) {
@@ -29,6 +40,15 @@ export const checkClear = (options: unknown = {}, extra?: unknown): void => {
   if ([options.gte, options.gt].some((bound) => bound === '' || (isBytes(bound) && bound.length === 0)))
     throw levelErrorOf(invalid('Nothing was deleted: the lower bound of clear is empty. For none, omit it'));
 };
+
+/** Wraps `iterator`, `keys` or `values`, which would take a limit such as NaN or '10' for none. */
+export const guardLimit = (open: (options: never) => unknown) =>
+  function (this: unknown, ...call: unknown[]): unknown {
+    const [options] = call;
+    if (isObject(options) && options.limit != null && !isLimit(options.limit))
+      throw levelErrorOf(invalid('Nothing was read: the limit must be an integer'));
+    return open.apply(this, call as [never]);
+  };
 
 export const checkDelete = ({ ttlMs }: { readonly ttlMs?: unknown }): void => {
   if (ttlMs !== undefined) throw levelErrorOf(invalid('Nothing was written: only a put takes ttlMs'));
@@ -64,7 +84,17 @@ export const writeRefusal = (options: unknown, db?: object): Promise<never> | un
 
 /** A sublevel has normalized its arguments by the time it calls the database. */
 export const guardSublevel = <Sublevel extends Pick<AbstractLevel<never>, 'status'>>(sublevel: Sublevel): Sublevel => {
-  const { put, del, clear, sublevel: nested, keyEncoding, valueEncoding } = sublevel as unknown as Guarded;
+  const {
+    put,
+    del,
+    clear,
+    sublevel: nested,
+    keyEncoding,
+    valueEncoding,
+    iterator,
+    keys,
+    values,
+  } = sublevel as unknown as Guarded;
   const guarded: Guarded = {
     put: (...call) => writeRefusal(call[2], sublevel) ?? put.apply(sublevel, call),
     del: (...call) => writeRefusal(call[1], sublevel) ?? del.apply(sublevel, call),
@@ -72,6 +102,9 @@ export const guardSublevel = <Sublevel extends Pick<AbstractLevel<never>, 'statu
       checkClear(options, extra);
       return clear.call(sublevel, options);
     },
+    iterator: guardLimit(iterator),
+    keys: guardLimit(keys),
+    values: guardLimit(values),
     _assertValidValue: checkValue,
     keyEncoding: guardEncoding(keyEncoding),
     valueEncoding: guardEncoding(valueEncoding),

@@ -53,6 +53,8 @@ export interface TxnFields {
   readonly run?: number | undefined;
   readonly contended?: Uint8Array | undefined;
   readonly snapshotPrefix?: Uint8Array | undefined;
+  /** Undefined: linearizable. */
+  readonly consistency?: 'lease' | 'linearizable' | undefined;
 }
 
 interface ViewFields {
@@ -65,12 +67,14 @@ interface ViewFields {
   run?: number;
   contended?: Uint8Array | undefined;
   snapshotPrefix?: Uint8Array | undefined;
+  consistency?: TxnFields['consistency'];
 }
 
 /** In the order of their numbers, which start at 1. */
 const CHECK_KINDS = ['version', 'absent', 'present'] as const;
 const WRITE_KINDS = ['put', 'delete', 'increment', 'touch', 'put'] as const;
 const VIEW_KINDS = ['snapshot', 'transaction'] as const;
+const CONSISTENCIES = ['lease', 'linearizable'] as const;
 const PUT_KEEP_TTL = 5;
 const NO_BYTES = /* @__PURE__ */ new Uint8Array(0);
 
@@ -106,6 +110,7 @@ const writeTxn = (txn: TxnFields, to: FieldWriter): void => {
   if (implicit) to.integer(11, 1);
   if (txn.run !== undefined) to.integer(12, txn.run);
   if (txn.contended !== undefined) to.bytes(13, txn.contended);
+  if (txn.consistency !== undefined) to.integer(14, CONSISTENCIES.indexOf(txn.consistency) + 1);
   if (txn.snapshotPrefix !== undefined) to.bytes(15, txn.snapshotPrefix);
 };
 
@@ -138,6 +143,11 @@ const viewKindOf = (number: number): TxnFields['openView'] =>
   number === 0
     ? undefined
     : (VIEW_KINDS[number - 1] ?? invalid(`open_view is ${number}: allowed are 1 (snapshot), 2 (transaction)`));
+
+const consistencyOf = (number: number): TxnFields['consistency'] =>
+  number === 0
+    ? undefined
+    : (CONSISTENCIES[number - 1] ?? invalid(`consistency is ${number}: allowed are 1 (lease), 2 (linearizable)`));
 
 class TxnRequestDecoder extends FieldReader {
   constructor() {
@@ -180,6 +190,7 @@ class TxnRequestDecoder extends FieldReader {
     else if (tag >>> 3 === 11) fields.implicit = this.uint32(wire) !== 0;
     else if (tag >>> 3 === 12) fields.run = this.uint32(wire);
     else if (tag >>> 3 === 13) fields.contended = nonEmpty(this.bytes(wire));
+    else if (tag >>> 3 === 14) fields.consistency = consistencyOf(this.uint32(wire));
     else if (tag >>> 3 === 15) fields.snapshotPrefix = nonEmpty(this.bytes(wire));
     else this.skip(wire);
     return fields;

@@ -153,14 +153,15 @@ export const WriteIdentitySchema: GenMessage<WriteIdentity> = /*@__PURE__*/
  */
 export enum Consistency {
   /**
-   * The default: CONSISTENCY_LEASE.
+   * The default: CONSISTENCY_LINEARIZABLE. A node of 0.7.0 takes it for CONSISTENCY_LEASE.
    *
    * @generated from enum value: CONSISTENCY_UNSPECIFIED = 0;
    */
   UNSPECIFIED = 0,
 
   /**
-   * Linearizable, served under the leader's lease without a round trip to other replicas.
+   * Served under the leader's lease, without a round trip to other replicas. It is linearizable unless the leader's
+   * clocks stop while it is paused.
    *
    * @generated from enum value: CONSISTENCY_LEASE = 1;
    */

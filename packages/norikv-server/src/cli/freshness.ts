@@ -12,7 +12,7 @@ export interface FreshnessFlags {
 
 export const addFreshness = (command: Command): Command =>
   command
-    .option('--consistency <LEVEL>', `read consistency: ${CONSISTENCIES.join(', ')}`, 'lease')
+    .option('--consistency <LEVEL>', `read consistency: ${CONSISTENCIES.join(', ')}`, 'linearizable')
     .option('--max-staleness <TIME>', 'maximum staleness with stale_ok, such as 500ms or 30s (default: unbounded)');
 
 /** Converts the flags to SDK read options. */

@@ -21,6 +21,8 @@ export interface ValidateRequest {
    */
   readonly attempt: AttemptId | undefined;
   readonly timeoutMs: number;
+  /** The transaction has asked for `lease`. */
+  readonly trustsLease: boolean;
 }
 
 /** The positions are the protocol's numbers. `unknown`: the leader has no usable baseline. */

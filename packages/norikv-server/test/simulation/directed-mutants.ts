@@ -85,13 +85,13 @@ const LEASE_MUTANTS: readonly DirectedMutant[] = [
     'scan-without-a-lease',
     leaseReads('until its lease ends'),
     'A leader serves a scan without its lease.',
-    patch('core/scan/scan-part', 'hasLease(group)', 'store.leads(group)'),
+    patch('core/scan/scan-part', 'needsNoBarrier(group)', 'store.leads(group)'),
   ),
   directed(
     'watch-without-a-lease',
     leaseReads('until its lease ends'),
     'A leader confirms the position of a watch without its lease.',
-    patch('core/watch/change-reader', 'hasLease(group)', 'store.leads(group)'),
+    patch('core/watch/change-reader', 'needsNoBarrier(group)', 'store.leads(group)'),
   ),
 ];
 

@@ -172,7 +172,7 @@ export const DIRECTED_SNAPSHOT_MUTANTS: readonly DirectedMutant[] = [
     'prefix-of-a-deposed-leader',
     prefixes('may have been replaced'),
     'A leader pins without a lease or barrier.',
-    patch('core/snapshots/prefix-pins', '!store.reads.leases()(group)', 'false'),
+    patch('core/snapshots/prefix-pins', '!store.reads.withoutBarrier()(group)', 'false'),
   ),
   directed(
     'prefix-at-an-old-time',

@@ -348,7 +348,7 @@ export const WORLD_MUTANTS: readonly WorldMutant[] = [
     'cut-by-a-deposed-leader',
     'backupsOfOneGroup',
     'A leader confirms a cut without a lease or a quorum in its term (rule 19).',
-    patch('core/cut/cut-participant', 'if (!hasLease(end.group)) await this.#log.readBarrier(end.group);', ''),
+    patch('core/cut/cut-participant', 'if (!needsNoBarrier(end.group)) await this.#log.readBarrier(end.group);', ''),
   ),
   mutant(
     'restored-in-an-old-term',

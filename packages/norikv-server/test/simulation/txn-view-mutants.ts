@@ -289,13 +289,13 @@ export const TXN_VIEW_MUTANTS: readonly DirectedMutant[] = [
     'part-read-without-a-lease',
     views('does not read its unresolved part'),
     'A deposed leader returns the write of a committed part.',
-    patch('core/transact/current-values', 'this.#store.reads.leases()(group) && ', ''),
+    patch('core/transact/txn-views', 'await this.#baselines.confirm(group);', ';'),
   ),
   directed(
     'no-lease',
     views('does not validate'),
     'A deposed leader validates.',
-    patch(DETECTOR, '!hasLease(group) || ', ''),
+    patch(DETECTOR, '!isCurrent(group) || ', ''),
   ),
   directed(
     'validate-early',

@@ -60,7 +60,7 @@ export const deletePrefix = async (response: ServerResponse, search: string, con
     reverse: false,
     limit: PAGE_KEYS,
     token: NO_TOKEN,
-    consistency: 'lease',
+    consistency: 'linearizable',
     maxStalenessMs: 0,
     keysOnly: true,
     forDelete: true,

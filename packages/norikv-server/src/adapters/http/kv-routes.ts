@@ -201,7 +201,7 @@ export class KvRoutes {
     const signal = disconnectSignal(response);
     if ('ifAbsent' in condition) return operations.write({ ...write, ...condition }, deadlineMs, signal);
     while (true) {
-      const found = await operations.get(write.key, { consistency: 'lease', maxStalenessMs: 0 }, deadlineMs);
+      const found = await operations.get(write.key, { consistency: 'linearizable', maxStalenessMs: 0 }, deadlineMs);
       const failed = failedHeader(condition, found?.version);
       if (failed !== undefined) throw preconditionFailed(failed, found?.version);
       if (found === undefined && write.kind === 'delete') return undefined;

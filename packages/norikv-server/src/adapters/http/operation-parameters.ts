@@ -19,7 +19,7 @@ const FOR_EVER = 'omit it for a key that does not expire';
 
 /** `consistency` and `max_staleness_ms`. @throws NodeError `INVALID_ARGUMENT` */
 export const freshnessOf = (parameters: ReadonlyMap<string, string>): ReadFreshness => ({
-  consistency: choiceParameter('consistency', parameters.get('consistency'), CONSISTENCIES, 'lease'),
+  consistency: choiceParameter('consistency', parameters.get('consistency'), CONSISTENCIES, 'linearizable'),
   maxStalenessMs: durationParameter('max_staleness_ms', parameters.get('max_staleness_ms'), FRESHEST),
 });
 

@@ -7,6 +7,7 @@
 import { LIMITS } from 'norikv-protocol';
 import { invalid } from '../../core/requests/validation.js';
 import { prefixEnd } from '../../core/scan/scan-range.js';
+import { LEADER_CONSISTENCIES, type LeaderConsistency } from '../../domain/kv/read.js';
 import type { KeyRange } from '../../domain/kv/scan-range.js';
 import type { TxnCheck, TxnWrite } from '../../domain/kv/txn.js';
 import type { TxnMessage } from '../../domain/kv/txn-message.js';
@@ -119,9 +120,15 @@ const toRange = (given: unknown): KeyRange => {
   return prefix === undefined ? { start, end } : { start: nonEmptyPrefix(prefix), end: prefixEnd(prefix) ?? UNBOUNDED };
 };
 
+const toConsistency = (given: unknown): LeaderConsistency => {
+  const consistency = LEADER_CONSISTENCIES.find((each) => each === given);
+  if (consistency === undefined) throw invalid('consistency must be "linearizable" or "lease"');
+  return consistency;
+};
+
 /** @throws NodeError `INVALID_ARGUMENT`, which names the field */
 export const parseTxn = (text: string): TxnMessage => {
-  const names = ['checks', 'reads', 'writes', 'view', 'unchanged'];
+  const names = ['checks', 'reads', 'writes', 'view', 'unchanged', 'consistency'];
   const fields = knownFields(parseStrictJson(text, 'The transaction'), names);
   for (const name of ['checks', 'unchanged']) {
     if (fields.get(name) === null) throw invalid(`${name} is null: omit it for a transaction without such conditions`);
@@ -134,5 +141,6 @@ export const parseTxn = (text: string): TxnMessage => {
     writes: listOf(fields, 'writes', LIMITS.txnOperationsMax, toWrite),
     ...(view && { view }),
     ...(unchanged.length > 0 && { unchanged }),
+    ...(fields.has('consistency') && { consistency: toConsistency(fields.get('consistency')) }),
   };
 };

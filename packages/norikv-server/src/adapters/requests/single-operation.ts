@@ -250,7 +250,10 @@ export class SingleOperations {
     kind: ViewKind,
     deadlineMs: number,
     disconnect: DisconnectSignal,
-    { prefix, ...hints }: Pick<TxnMessage, 'implicit' | 'pool'> & { readonly prefix?: Uint8Array | undefined } = {},
+    {
+      prefix,
+      ...hints
+    }: Pick<TxnMessage, 'implicit' | 'pool' | 'consistency'> & { readonly prefix?: Uint8Array | undefined } = {},
   ): Promise<Uint8Array> {
     const scope = kind === 'snapshot' ? { snapshotPrefix: prefix } : { scanPrefix: prefix };
     const result = await this.txn(
@@ -272,7 +275,8 @@ export class SingleOperations {
   ): Promise<Found | undefined> {
     const problem = keyProblem(key) ?? viewFreshnessProblem(freshness);
     if (problem !== undefined) throw problem;
-    const result = await this.txn({ ...EMPTY_TXN, reads: [key], view }, undefined, deadlineMs, CONNECTED);
+    const consistency = freshness.consistency === 'lease' ? 'lease' : undefined;
+    const result = await this.txn({ ...EMPTY_TXN, reads: [key], view, consistency }, undefined, deadlineMs, CONNECTED);
     if (result.ok) return result.reads[0];
     throw new NodeError('INTERNAL', 'The node has rejected a read without conditions.');
   }

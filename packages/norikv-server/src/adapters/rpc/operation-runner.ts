@@ -91,7 +91,7 @@ const TXN_COST = 4;
 /** A success that took this long shows that the node works, but has a queue. */
 const SLOW_SECONDS = 1;
 
-const CONSISTENCIES: readonly ReadConsistency[] = ['lease', 'lease', 'linearizable', 'stale_ok'];
+const CONSISTENCIES: readonly ReadConsistency[] = ['linearizable', 'lease', 'linearizable', 'stale_ok'];
 
 const writeKindOf = (kind: AtomicKind): WriteOperation['kind'] => {
   switch (kind) {

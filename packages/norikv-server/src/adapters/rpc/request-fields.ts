@@ -26,9 +26,9 @@ export const toInteger = (field: string, value: bigint, min = 0): number => {
 /** @throws NodeError `INVALID_ARGUMENT` */
 export const toConsistency = (value: Consistency): ReadConsistency => {
   switch (value) {
-    case Consistency.UNSPECIFIED:
     case Consistency.LEASE:
       return 'lease';
+    case Consistency.UNSPECIFIED:
     case Consistency.LINEARIZABLE:
       return 'linearizable';
     case Consistency.STALE_OK:

@@ -9,13 +9,14 @@ import {
   type WriteIdentity,
 } from 'norikv-protocol';
 import { admitScan } from '../../core/admission/admitted-reads.js';
+import { viewFreshnessProblem } from '../../core/requests/validation.js';
 import type { PooledCaller, TxnResult } from '../../domain/kv/txn.js';
 import type { TxnMessage } from '../../domain/kv/txn-message.js';
 import { NodeError } from '../../domain/node-error.js';
 import type { ScanPage, ScanSignal } from '../../ports/kv.js';
 import { type DisconnectSignal, type Found, SingleOperations, type Written } from '../requests/single-operation.js';
 import type { RunnerContext } from './operation-runner.js';
-import { toFreshness, toIdentity, toIfVersion, toInteger, toViewKind } from './request-fields.js';
+import { toConsistency, toFreshness, toIdentity, toIfVersion, toInteger, toViewKind } from './request-fields.js';
 import { toScanQuery } from './scan-messages.js';
 import type { GetFields, PutFields, ScanFields } from './unary-codecs.js';
 
@@ -82,11 +83,13 @@ export class UnaryCalls {
   }
 
   async openView(
-    { kind, prefix }: OpenViewRequest,
+    { kind, prefix, consistency: level }: OpenViewRequest,
     { deadlineMs, disconnect }: CallContext,
     pool?: PooledCaller,
   ): Promise<Uint8Array> {
-    const options = { pool, prefix: prefix.length > 0 ? prefix : undefined };
+    const consistency = toConsistency(level);
+    if (consistency === 'stale_ok') throw viewFreshnessProblem({ consistency, maxStalenessMs: 0 });
+    const options = { pool, consistency, prefix: prefix.length > 0 ? prefix : undefined };
     return this.#operations.openView(toViewKind(kind), deadlineMs, disconnect, options);
   }
 

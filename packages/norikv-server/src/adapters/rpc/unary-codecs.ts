@@ -47,6 +47,7 @@ const SCAN_FIELDS = [
   { flag: 'forDelete' },
   { bytes: 'view' },
   { flag: 'openSnapshot' },
+  { flag: 'limitIsTotal' },
 ] as const;
 
 /** Decodes requests; keeps nothing between them. */
@@ -101,6 +102,7 @@ class RequestDecoder extends FieldReader {
       forDelete: false,
       view: NO_BYTES,
       openSnapshot: false,
+      limitIsTotal: false,
     };
     while (this.hasMore) {
       const tag = this.tag();

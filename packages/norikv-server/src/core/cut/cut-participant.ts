@@ -135,12 +135,12 @@ export class CutParticipant {
     return current.filter((end) => this.#isApplied(end));
   }
 
-  /** The check of a linearizable read: the leader lease, or else a read barrier. */
+  /** The check of a linearizable read: a read barrier. */
   async withoutNewerLeader(ends: readonly LogEnd[]): Promise<LogEnd[]> {
-    const hasLease = this.#log.leases();
+    const needsNoBarrier = this.#store.reads.withoutBarrier();
     const current: LogEnd[] = [];
     const checks = ends.map(async (end) => {
-      if (!hasLease(end.group)) await this.#log.readBarrier(end.group);
+      if (!needsNoBarrier(end.group)) await this.#log.readBarrier(end.group);
       // A barrier also succeeds on a replica that has become a follower.
       if (this.#log.leaderTerm(end.group) === end.term) current.push(end);
     });

@@ -33,7 +33,7 @@ export const readKey = (
       written: () => {},
       failed: (_tag, error) => reject(error),
     };
-    store.reads.get(group, key, 'lease', deadlineMs, sink, 0);
+    store.reads.get(group, key, 'linearizable', deadlineMs, sink, 0);
   });
 
 /** The reads and writes of one lock's key. */

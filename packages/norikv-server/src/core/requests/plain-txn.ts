@@ -13,8 +13,8 @@ export class PlainTxn implements TxnRequest {
   readonly #request: TxnRequest;
 
   constructor(request: TxnRequest) {
-    const { checks, reads, writes } = request.txn;
-    this.txn = { checks, reads, writes };
+    const { checks, reads, writes, consistency } = request.txn;
+    this.txn = { checks, reads, writes, consistency };
     this.identity = request.identity;
     this.deadlineMs = request.deadlineMs;
     this.trace = request.trace;

@@ -1,10 +1,6 @@
 import type { GroupId } from '../../domain/cluster/groups.js';
-import {
-  decodeReadIndexes,
-  encodeReadIndexRequest,
-  type LeaderConsistency,
-  type ReadIndex,
-} from '../../domain/peer-calls/read-indexes.js';
+import type { LeaderConsistency } from '../../domain/kv/read.js';
+import { decodeReadIndexes, encodeReadIndexRequest, type ReadIndex } from '../../domain/peer-calls/read-indexes.js';
 import { ReplicaCatchUp } from './replica-catch-up.js';
 import { BARRIER_MS_MAX, type CoordinatorContext } from './scan-part.js';
 

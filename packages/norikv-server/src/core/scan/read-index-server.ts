@@ -1,11 +1,8 @@
 // The leader's side of follower reads (follower-reads.ts).
 import { type GroupId, groupIdAt, SHARD_COUNT } from '../../domain/cluster/groups.js';
+import type { LeaderConsistency } from '../../domain/kv/read.js';
 import { NodeError } from '../../domain/node-error.js';
-import {
-  decodeReadIndexRequest,
-  encodeReadIndexes,
-  type LeaderConsistency,
-} from '../../domain/peer-calls/read-indexes.js';
+import { decodeReadIndexRequest, encodeReadIndexes } from '../../domain/peer-calls/read-indexes.js';
 import { BARRIER_MS_MAX, type PartContext, readableGroups } from './scan-part.js';
 
 /**

@@ -89,9 +89,9 @@ export const readableGroups = async (
   const readable: GroupId[] = [];
   const waits: Promise<void>[] = [];
   let failure: NodeError | undefined;
-  const hasLease = store.reads.leases();
+  const needsNoBarrier = store.reads.withoutBarrier(consistency);
   for (const group of groups) {
-    if (consistency === 'lease' && hasLease(group)) readable.push(group);
+    if (needsNoBarrier(group)) readable.push(group);
     else {
       waits.push(
         store.reads.barrier(group).then(

@@ -164,7 +164,7 @@ export const shapeOf = ({ limit, keysOnly, countOnly, withExpiry }: ShapeOptions
 const readOwnGroup = async (only: GroupId, page: PageContext): Promise<Merged> => {
   const { reads } = page.context.store;
   const { consistency } = page.query;
-  if (consistency === 'linearizable' || (consistency === 'lease' && !reads.leases()(only))) await reads.barrier(only);
+  if (consistency !== 'stale_ok' && !reads.withoutBarrier(consistency)(only)) await reads.barrier(only);
   return readMerged([only], { ...readOf(page, SINGLE_GROUP_SKIP_BUDGET), isInstant: true });
 };
 

@@ -43,7 +43,7 @@ export const pinPrefix = async (deps: PrefixPinDependencies, request: PinRequest
   const group = router.groupOfPrefix(prefix);
   if (group === undefined) throw new NodeError('INVALID_ARGUMENT', 'The prefix has no whole hash tag.');
   const deadlineMs = clock.monotonic() + timeoutMs;
-  if (!store.reads.leases()(group)) await store.reads.barrier(group);
+  if (!store.reads.withoutBarrier()(group)) await store.reads.barrier(group);
   const uncommittedMs = new Map<GroupId, number>();
   await commitDueExpiries(deps, group, uncommittedMs);
   const text = keyText(prefix);

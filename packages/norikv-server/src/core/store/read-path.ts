@@ -32,13 +32,14 @@ export interface ReadPathDependencies extends TxnReadPathDependencies {
  *
  * Being the leader is not enough to read locally, because a node may not know yet that it was replaced. For example, n1
  * is cut off, n2 is elected and acknowledges a put, and n1 would still return the old value. A *read barrier* rules
- * that out with a round of heartbeats. A *lease* does so without a message, because the followers have promised not to
- * vote for a while (docs/rules.md, 1).
+ * that out by asking a quorum. A *lease* does so without a message, because the followers have promised not to vote for
+ * a while. It assumes that the leader's clocks run during a pause, so only a caller can choose it (docs/rules.md, 1).
  *
  *  - `stale_ok` reads storage at once.
  *  - `lease` reads storage at once if this node holds the group's leader lease. Otherwise it acts as `linearizable`.
  *  - `linearizable` first waits for a read barrier (ReadIndex). Gets that arrive together share one, which begins after
- *    the last of them: a barrier that has begun may miss a write that was acknowledged since.
+ *    the last of them: a barrier that has begun may miss a write that was acknowledged since. A group's sole voter
+ *    cannot be replaced, so it needs none.
  *
  * A value may have expired by the clock but not by its group's applied time. Except for `stale_ok`, the read then
  * commits a time entry first, so that the value cannot reappear under another leader (docs/rules.md, 8).
@@ -99,7 +100,7 @@ export class ReadPath {
       this.#readAndRespond(group, key, consistency, deadlineMs, sink, tag);
       return;
     }
-    if (consistency === 'lease') {
+    if (this.#trustsLease(group, consistency)) {
       const isLocked = this.isLocked(group, key);
       let stored: Lookup;
       try {
@@ -291,9 +292,15 @@ export class ReadPath {
     return this.#log.isSoleVoter(group) && !this.#tableOf(group)?.sharesExpiringKey;
   }
 
-  /** Returns a test of whether a read that began before this call may be served under a group's lease. */
-  leases(): (group: GroupId) => boolean {
-    return this.#log.leases();
+  /** Returns a test of whether a read that began before this call may be served from a group without a barrier. */
+  withoutBarrier(consistency: ReadConsistency = 'linearizable'): (group: GroupId) => boolean {
+    const hasLease = this.#log.leases();
+    return (group) => this.#trustsLease(group, consistency) && hasLease(group);
+  }
+
+  /** The lease of a sole voter depends on no clock. */
+  #trustsLease(group: GroupId, consistency: ReadConsistency): boolean {
+    return consistency === 'lease' || this.#log.isSoleVoter(group);
   }
 
   /** Whether the applied state contains every write that was acknowledged `maxStalenessMs` ago. */

@@ -5,6 +5,7 @@ import { forEachLookup, keysOf, type Txn, type TxnResult, type TxnVerdict, txnBy
 import { limitsOf } from '../../domain/memory-limits.js';
 import { NodeError } from '../../domain/node-error.js';
 import type { TxnTable } from '../../domain/txn/txn-table.js';
+import type { ReadConsistency } from '../../ports/kv.js';
 import { NOT_CACHED, type Storage } from '../../ports/storage.js';
 import type { StoredValue } from '../../ports/stored-value.js';
 import type { LockedKeyQueue } from '../contention/locked-key-queue.js';
@@ -72,7 +73,7 @@ export interface TxnReadPathDependencies extends WaitingGetsDependencies {
 
 /** The methods of `ReadPath` that transactions share with gets. */
 interface ReadSteps {
-  leases(): (group: GroupId) => boolean;
+  withoutBarrier(consistency?: ReadConsistency): (group: GroupId) => boolean;
   barrier(group: GroupId): Promise<void>;
   commitExpiry(group: GroupId, expiresAtMs: number, deadlineMs: number): Promise<boolean>;
 }
@@ -89,7 +90,7 @@ interface WaitingTxn extends WaitingRead {
 /**
  * Serves transactions without writes from applied state, without a log entry.
  *
- *  1. Confirm the leadership by the lease, or else with a read barrier.
+ *  1. Confirm the leadership with a read barrier, or by the lease if the transaction asks for that.
  *  2. Wait until no key is locked, and start the lookups of all keys without yielding. A disk read returns the state of
  *     the moment at which it started, so all keys are from one instant, however slow the disk is. But even a check
  *     loads a whole value, and 1,000 checks could block the event loop with a gigabyte. So once the lookups have loaded
@@ -121,9 +122,14 @@ export class TxnReadPath {
 
   /** @throws NodeError */
   async evaluate(group: GroupId, txn: Txn, deadlineMs: number, holder?: Holder): Promise<TxnVerdict> {
+    if (!this.#reads.withoutBarrier(txn.consistency)(group)) await this.#reads.barrier(group);
+    return this.evaluateConfirmed(group, txn, deadlineMs, holder);
+  }
+
+  /** Like {@link TxnReadPath.evaluate}, for a caller that has confirmed the leadership. @throws NodeError */
+  async evaluateConfirmed(group: GroupId, txn: Txn, deadlineMs: number, holder?: Holder): Promise<TxnVerdict> {
     const refusal = this.#deps.damage.leaderRefusal(group);
     if (refusal !== undefined) throw refusal;
-    if (!this.#reads.leases()(group)) await this.#reads.barrier(group);
     let snapshot = await this.#lookUp(group, txn, deadlineMs, 'by-clock', holder);
     if (snapshot.expiredMs > 0) {
       const isCommitted = await this.#reads.commitExpiry(group, snapshot.expiredMs, deadlineMs);

@@ -88,6 +88,8 @@ export class Baselines {
   readonly #replacedAfter = new Map<GroupId, number>();
   /** By group: the committed parts that await their resolve, each with the last serial number before the commit. */
   readonly #committed = new Map<GroupId, Map<PreparedPart, number>>();
+  /** By group: the serial number of the last baseline before the start of a read barrier that has passed. */
+  readonly #confirmedUpTo = new Map<GroupId, number>();
   #backdated = new Map<string, Backdated>();
   #olderBackdated = new Map<string, Backdated>();
   #backdatedBytes = 0;
@@ -133,6 +135,21 @@ export class Baselines {
     globalThis.NORI_CHECKS &&
       mustHold('a baseline is used only by the process that issued it', !samples || serial <= this.#serial, serial);
     return samples?.findLast((sample) => sample.serial <= serial)?.timesMs;
+  }
+
+  /**
+   * Whether a read barrier of the group has begun after the baseline, and passed. The applied state then has every write
+   * that preceded the baseline. So a key that is unchanged in it has its value of that moment, whoever leads by now.
+   */
+  isConfirmed(group: GroupId, { serial }: Baseline): boolean {
+    return serial <= (this.#confirmedUpTo.get(group) ?? 0);
+  }
+
+  /** Passes a read barrier, which confirms all baselines so far. @throws NodeError */
+  async confirm(group: GroupId): Promise<void> {
+    const serial = this.#serial;
+    await this.#deps.store.reads.barrier(group);
+    this.#confirmedUpTo.set(group, Math.max(serial, this.#confirmedUpTo.get(group) ?? 0));
   }
 
   /** Gives the next baseline the current times, so that a rerun does not meet the same expiry. */

@@ -64,8 +64,8 @@ export class ChangeDetector {
     const { store, clock } = this.#deps;
     const { baseline, ranges, attempt } = request;
     const deadlineMs = clock.monotonic() + request.timeoutMs;
-    const hasLease = store.reads.leases();
-    const needsBarrier = (group: GroupId): boolean => !hasLease(group) || store.damage.of(group) !== undefined;
+    const isCurrent = store.reads.withoutBarrier(request.trustsLease ? 'lease' : 'linearizable');
+    const needsBarrier = (group: GroupId): boolean => !isCurrent(group) || store.damage.of(group) !== undefined;
     const unconfirmed = [...new Set(ranges.flatMap(({ groups }) => groups))].filter(needsBarrier);
     if (unconfirmed.length > 0) await Promise.all(unconfirmed.map((group) => store.reads.barrier(group)));
     const prepared = attempt ? this.#preparedWritesIn(ranges, attempt) : [];

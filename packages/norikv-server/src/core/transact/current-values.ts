@@ -13,12 +13,12 @@ import type { Store } from '../store/store.js';
 import type { Baselines } from './baselines.js';
 
 /**
- * Linearizable lookups that never wait, as a shortcut for busy keys.
+ * Lookups that never wait, as a shortcut for busy keys. The caller confirms the leadership.
  *
  * After a transaction over several groups has committed, its keys stay locked for another round of replication, until
  * its prepared parts are resolved. An ordinary read waits for that. But the new value is already known, so these
- * lookups take it from the prepared part. They give up without a leader lease, or if the key has an expiry, and the
- * caller then takes the ordinary path.
+ * lookups take it from the prepared part. They give up if the key has an expiry, and the caller then takes the ordinary
+ * path.
  */
 export class CurrentValues {
   readonly #store: Store;
@@ -60,7 +60,7 @@ export class CurrentValues {
   }
 
   #mayRead(group: GroupId): boolean {
-    return this.#store.reads.leases()(group) && this.#store.damage.of(group) === undefined;
+    return this.#store.log.mayLead(group) && this.#store.damage.of(group) === undefined;
   }
 
   #committedPut(group: GroupId, key: Uint8Array, serial: number): Change | undefined {

@@ -3,9 +3,9 @@ import { mustHold } from 'nori-observe/invariants';
 import { LIMITS } from 'norikv-protocol';
 import { type GroupId, groupIdAt } from '../../domain/cluster/groups.js';
 import type { MemberId } from '../../domain/cluster/hosts.js';
-import { NO_VALUE } from '../../domain/kv/read.js';
+import { NO_VALUE, type ReadConsistency } from '../../domain/kv/read.js';
 import type { KeyRange } from '../../domain/kv/scan-range.js';
-import type { Txn, TxnResult, TxnSuccess, TxnVerdict } from '../../domain/kv/txn.js';
+import type { Txn, TxnFailure, TxnResult, TxnSuccess, TxnVerdict } from '../../domain/kv/txn.js';
 import type { OpenTransactionView } from '../../domain/kv/txn-message.js';
 import type { View } from '../../domain/kv/view.js';
 import type { MemoryLimited } from '../../domain/memory-limits.js';
@@ -211,7 +211,7 @@ export class TxnViews implements TransactionViews {
     const page = await this.#deps.forwarder.scan(query);
     const covered = coveredRange(query, page.nextToken);
     narrow?.(covered);
-    const conflict = await this.#leaders.validate(baselines, [covered], undefined, query.deadlineMs);
+    const conflict = await this.#leaders.validate(baselines, [covered], undefined, query.deadlineMs, query.consistency);
     if (conflict !== undefined) {
       throw this.#readConflict(view, conflict.cause, given.prefix.length > 0 ? given.prefix : given.start);
     }
@@ -267,9 +267,9 @@ export class TxnViews implements TransactionViews {
   }
 
   /** The SDKs read an expiry by a scan of one key, which should need only that key's leader. */
-  async #getAsPage(view: TxnView, key: Uint8Array, { deadlineMs }: ScanQuery): Promise<ScanPage> {
+  async #getAsPage(view: TxnView, key: Uint8Array, { deadlineMs, consistency }: ScanQuery): Promise<ScanPage> {
     const part = { group: this.#deps.router.groupOf(key), txn: { checks: [], reads: [key], writes: [] } };
-    const verdict = await this.#getPart(view.baselines, part, { deadlineMs, trace: undefined });
+    const verdict = await this.#getPart(view.baselines, part, consistency, { deadlineMs, trace: undefined });
     if (typeof verdict === 'string') throw this.#readConflict(view, verdict, key);
     const [read] = this.#resultOf(part.txn, verdict).reads;
     return { entries: read ? [{ key, ...read }] : [], nextToken: NO_VALUE };
@@ -279,15 +279,29 @@ export class TxnViews implements TransactionViews {
   #commitContended(view: TxnView, request: TxnRequest): Promise<TxnResult> {
     const { checks, writes, unchanged } = request.txn;
     const keys = checks.map(({ key }) => key);
-    return this.#inFlight.after(keys, IN_FLIGHT_WAIT_MS, () => {
-      // A failed check may come from an outdated scan, so a changed range is reported first. Only a validation finds
-      // one.
-      const failure = unchanged === undefined ? this.#current.failureOf(checks) : undefined;
-      if (failure !== undefined) return this.#deps.txns.run(request, this.#partsOf(request), { failure });
-      const commit = this.#commit(view, request);
-      this.#inFlight.add(writes, commit);
-      return commit;
-    });
+    const commit = (): Promise<TxnResult> => {
+      const result = this.#commit(view, request);
+      this.#inFlight.add(writes, result);
+      return result;
+    };
+    const reject = async (): Promise<TxnResult> => {
+      const failure = await this.#confirmedFailureOf(request.txn);
+      return failure === undefined ? commit() : this.#deps.txns.run(request, this.#partsOf(request), { failure });
+    };
+    // A failed check may come from an outdated scan, so a changed range is reported first. Only a validation finds one.
+    return this.#inFlight.after(keys, IN_FLIGHT_WAIT_MS, () =>
+      unchanged === undefined && this.#current.failureOf(checks) !== undefined ? reject() : commit(),
+    );
+  }
+
+  /** A deposed leader may lack the version that a check expects. Undefined: only the commit can tell. */
+  async #confirmedFailureOf({ checks, consistency }: Txn): Promise<TxnFailure | undefined> {
+    const { store, router } = this.#deps;
+    const needsNoBarrier = store.reads.withoutBarrier(consistency);
+    const groups = [...new Set(checks.map(({ key }) => router.groupOf(key)))];
+    const barriers = groups.filter((group) => !needsNoBarrier(group)).map((group) => store.reads.barrier(group));
+    const results = await Promise.allSettled(barriers);
+    return results.every(({ status }) => status === 'fulfilled') ? this.#current.failureOf(checks) : undefined;
   }
 
   #commit(view: TxnView, request: TxnRequest): Promise<TxnResult> {
@@ -297,10 +311,11 @@ export class TxnViews implements TransactionViews {
   }
 
   async #commitRanges(view: TxnView, ranges: readonly KeyRange[], request: TxnRequest): Promise<TxnResult> {
-    const { deadlineMs } = request;
+    const { deadlineMs, txn } = request;
     const baselines = isPartial(view) ? await this.#partial.baselinesOf(view, ranges, deadlineMs) : view.baselines;
     return this.#deps.txns.run(request, this.#partsOf(request), {
-      validate: async (attempt) => (await this.#leaders.validate(baselines, ranges, attempt, deadlineMs))?.index,
+      validate: async (attempt) =>
+        (await this.#leaders.validate(baselines, ranges, attempt, deadlineMs, txn.consistency))?.index,
     });
   }
 
@@ -310,7 +325,7 @@ export class TxnViews implements TransactionViews {
 
   async #get(baselines: readonly Baseline[], request: TxnRequest): Promise<TxnSuccess | ConflictCause> {
     const { parts, layout } = this.#partsOf(request);
-    const gets = parts.map((part) => this.#getPart(baselines, part, request));
+    const gets = parts.map((part) => this.#getPart(baselines, part, request.txn.consistency, request));
     const verdicts = gets.length === 1 ? [await gets[0]!] : await Promise.all(gets);
     const cause = verdicts.find((verdict) => typeof verdict === 'string');
     if (cause !== undefined) return cause;
@@ -331,27 +346,34 @@ export class TxnViews implements TransactionViews {
   async #getPart(
     baselines: readonly Baseline[],
     { group, txn }: TxnPart,
+    consistency: ReadConsistency | undefined,
     { deadlineMs, trace, holder }: Pick<TxnRequest, 'deadlineMs' | 'trace' | 'holder'>,
   ): Promise<TxnVerdict | ConflictCause> {
     const { store, peers, forwarder } = this.#deps;
     const own = baselines.find(({ member }) => member === peers.nodeId);
-    const locked = own && txn.reads.length === 1 ? this.#current.readLocked(group, txn.reads[0]!, own) : undefined;
-    if (locked !== undefined) return { ok: true, reads: [locked], writes: [] };
     let verdict: TxnVerdict | undefined;
     try {
-      if (store.log.mayLead(group)) verdict = await store.reads.txns.evaluate(group, txn, deadlineMs, holder);
+      if (store.log.mayLead(group)) {
+        // A view's only baseline is the instant of its run, so one barrier after it serves all reads of the group.
+        const isConfirmed = own !== undefined && baselines.length === 1 && this.#baselines.isConfirmed(group, own);
+        if (!isConfirmed && !store.reads.withoutBarrier(consistency)(group)) await this.#baselines.confirm(group);
+        const locked = own && txn.reads.length === 1 ? this.#current.readLocked(group, txn.reads[0]!, own) : undefined;
+        if (locked !== undefined) return { ok: true, reads: [locked], writes: [] };
+        verdict = await store.reads.txns.evaluateConfirmed(group, txn, deadlineMs, holder);
+      }
     } catch (error) {
       if (!isRetryableRefusal(asNodeError(error))) throw error;
     }
     if (verdict !== undefined) {
-      // The read has proved the leadership, and the state has only advanced since. So no second proof is needed.
+      // The leadership was confirmed before the read, and the state has only advanced since. So no second proof is needed.
       let cause: ConflictCause | undefined | 'not_cached';
       for (const key of txn.reads) cause ??= this.#detector.changeOf(group, key, own);
       if (cause !== 'not_cached') return cause ?? verdict;
     }
-    verdict ??= await forwarder.txn({ txn, identity: undefined, deadlineMs, cancelled: false, trace, holder });
+    const remote: Txn = consistency === 'lease' ? { ...txn, consistency } : txn;
+    verdict ??= await forwarder.txn({ txn: remote, identity: undefined, deadlineMs, cancelled: false, trace, holder });
     const ranges = txn.reads.map(rangeOfKey);
-    return (await this.#leaders.validate(baselines, ranges, undefined, deadlineMs))?.cause ?? verdict;
+    return (await this.#leaders.validate(baselines, ranges, undefined, deadlineMs, consistency))?.cause ?? verdict;
   }
 
   /** @param key the first key or the prefix of the read, which the client's rerun will name */

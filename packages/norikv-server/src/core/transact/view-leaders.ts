@@ -2,6 +2,7 @@ import type { Clock } from 'nori-io';
 import { LIMITS } from 'norikv-protocol';
 import type { GroupId } from '../../domain/cluster/groups.js';
 import type { MemberId } from '../../domain/cluster/hosts.js';
+import type { ReadConsistency } from '../../domain/kv/read.js';
 import type { KeyRange } from '../../domain/kv/scan-range.js';
 import { asNodeError, NodeError } from '../../domain/node-error.js';
 import { SLOW_FAILOVER_MS } from '../../domain/timing.js';
@@ -167,6 +168,7 @@ export class ViewLeaders {
     given: readonly KeyRange[],
     attempt: AttemptId | undefined,
     deadlineMs: number,
+    consistency?: ReadConsistency,
   ): Promise<Conflict | undefined> {
     const { clock } = this.#deps;
     const ranges = withoutOverlaps(given).map((range) => ({ ...range, groups: this.groupsOf([range]) }));
@@ -174,7 +176,13 @@ export class ViewLeaders {
       const timeoutMs = Math.max(1, Math.ceil(Math.min(VALIDATE_MS_MAX, deadlineMs - clock.monotonic())));
       const calls = Array.from(this.#sharesOf(ranges), async ([member, share]): Promise<Validation> => {
         const baseline = baselines.find((each) => each.member === member);
-        const request = { attempt, baseline, ranges: [...share.values()], timeoutMs };
+        const request = {
+          attempt,
+          baseline,
+          ranges: [...share.values()],
+          timeoutMs,
+          trustsLease: consistency === 'lease',
+        };
         const { conflict, keyCount } = await this.#call(member, request);
         return { conflict: conflict && { ...conflict, index: [...share.keys()][conflict.index]! }, keyCount };
       });

@@ -72,7 +72,7 @@ export class ChangeServer {
   async locate(groups: readonly GroupId[]): Promise<readonly GroupId[]> {
     if (this.#isClosed) return [];
     const { store, clock } = this.#deps;
-    const hasLease = store.reads.leases();
+    const hasLease = store.reads.withoutBarrier('lease');
     const leased = new Set(groups.filter((group) => store.leads(group) && hasLease(group)));
     const unleased = groups.filter((group) => store.leads(group) && !leased.has(group));
     const unused = groups.filter((group) => store.isBlank(group) && store.log.notLeader(group).leader === undefined);

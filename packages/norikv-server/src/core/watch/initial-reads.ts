@@ -45,7 +45,7 @@ export class InitialReads {
     if (target === undefined) return this.#unlessRerouted(this.#ordinaryGet(key, deadlineMs));
     const result = await this.#forward(
       target,
-      { kind: 'get', key, consistency: 'lease', maxStalenessMs: 0 },
+      { kind: 'get', key, consistency: 'linearizable', maxStalenessMs: 0 },
       deadlineMs,
     );
     if (result?.kind === 'absent') return undefined;
@@ -91,7 +91,7 @@ export class InitialReads {
         resolve({ key, value, version: { term, index }, expiresAtMs });
       const absent = (): void => resolve(undefined);
       const sink = { value, absent, written: absent, failed: (_tag: number, error: NodeError) => reject(error) };
-      this.#deps.operations.get(key, 'lease', deadlineMs, sink, 0);
+      this.#deps.operations.get(key, 'linearizable', deadlineMs, sink, 0);
     });
   }
 

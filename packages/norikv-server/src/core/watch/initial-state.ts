@@ -148,7 +148,7 @@ export class InitialState implements PacedReader {
       limit: budget.isScarce ? SMALL_PAGE_ROWS : LIMITS.scanLimitDefault,
       token: this.#token,
       withExpiry: true,
-      consistency: 'lease',
+      consistency: 'linearizable',
       maxStalenessMs: 0,
       deadlineMs,
       signal: this.#abort.signal,

@@ -4,6 +4,11 @@ import type { Version } from './version.js';
 /** The positions are sent between nodes (docs/formats/peer-call.md), so only append. */
 export const CONSISTENCIES = ['lease', 'linearizable', 'stale_ok'] as const;
 
+/** How a leader confirms that it still leads. The position is the number on the wire. */
+export const LEADER_CONSISTENCIES = ['lease', 'linearizable'] as const;
+
+export type LeaderConsistency = (typeof LEADER_CONSISTENCIES)[number];
+
 /** How fresh a read must be: see `Consistency` in the protocol. */
 export type ReadConsistency = (typeof CONSISTENCIES)[number];
 

@@ -1,6 +1,7 @@
 // Transactions and their results (docs/transactions.md).
 import type { LockWaitFields, TxnCheckFields, TxnWriteFields } from 'norikv-protocol';
 import { keyText } from '../codec/byte-text.js';
+import type { LeaderConsistency } from './read.js';
 import type { KeyRange } from './scan-range.js';
 import type { Version } from './version.js';
 
@@ -33,6 +34,8 @@ export interface Txn {
    * than empty. They never enter the log.
    */
   readonly unchanged?: readonly KeyRange[] | undefined;
+  /** For whatever the transaction reads without a log entry. Undefined: linearizable. It never enters the log. */
+  readonly consistency?: LeaderConsistency | undefined;
 }
 
 export interface TxnRead {

@@ -4,11 +4,7 @@
 import { asGroupId, GROUP_COUNT_MAX, type GroupId } from '../cluster/groups.js';
 import { ByteReader } from '../codec/byte-reader.js';
 import { ByteWriter } from '../codec/byte-writer.js';
-
-/** How the leader confirms that it still leads. The position is the number on the wire. */
-const CONFIRMATIONS = ['lease', 'linearizable'] as const;
-
-export type LeaderConsistency = (typeof CONFIRMATIONS)[number];
+import { LEADER_CONSISTENCIES, type LeaderConsistency } from '../kv/read.js';
 
 /** A leader's report on one group, made after it received the request. */
 export interface ReadIndex {
@@ -20,11 +16,11 @@ export interface ReadIndex {
 }
 
 export const encodeReadIndexRequest = (consistency: LeaderConsistency): Uint8Array =>
-  Uint8Array.of(CONFIRMATIONS.indexOf(consistency));
+  Uint8Array.of(LEADER_CONSISTENCIES.indexOf(consistency));
 
 /** @throws RangeError if the bytes are malformed */
 export const decodeReadIndexRequest = (bytes: Uint8Array): LeaderConsistency => {
-  const consistency = CONFIRMATIONS[new ByteReader(bytes).u8()];
+  const consistency = LEADER_CONSISTENCIES[new ByteReader(bytes).u8()];
   if (consistency === undefined) throw new RangeError('unknown consistency level');
   return consistency;
 };

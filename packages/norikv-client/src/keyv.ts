@@ -171,7 +171,10 @@ export class KeyvNori extends EventEmitter {
   async *#iterate<Value>(mayBeForeign: boolean): AsyncGenerator<[string, Awaited<Value>], void> {
     if (mayBeForeign) throw sharingRefusal('it cannot iterate');
     const prefix = this.#prefix;
-    const entries = await this.#connection.run(async (client, signal) => client.scan({ prefix, signal }));
+    // A cache needs no single instant, and its iteration must survive a failover.
+    const entries = await this.#connection.run(async (client, signal) =>
+      client.scan({ prefix, signal, snapshot: false }),
+    );
     try {
       for (;;) {
         const { done, value: entry } = await this.#connection.run(() => entries.next());

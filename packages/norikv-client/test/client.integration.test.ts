@@ -71,7 +71,10 @@ describe('reading and writing', () => {
     const client = await connect(node);
     await Promise.all(Array.from({ length: 30 }, (_, i) => client.put(`k${i}`, `v${i}`)));
     expect(node.frames.length).toBe(1);
-    const values = await client.getMany(Array.from({ length: 30 }, (_, i) => `k${i}`));
+    const values = await client.getMany(
+      Array.from({ length: 30 }, (_, i) => `k${i}`),
+      { snapshot: false },
+    );
     expect(values.map((v) => text(v?.value))).toEqual(Array.from({ length: 30 }, (_, i) => `v${i}`));
     expect(node.frames.length).toBe(2);
   });
@@ -94,7 +97,7 @@ describe('reading and writing', () => {
       client.put('d', '1', { ttlMs: 5000, timeoutMs: 700 }),
       client.put('e', '1', { ...slow, ifAbsent: true }),
     ]);
-    expect(node.rows.map((row) => row.consistency)).toEqual([2, 3, 0, 0, 0]);
+    expect(node.rows.map((row) => row.consistency)).toEqual([2, 3, 2, 0, 0]);
     expect(node.rows.map((row) => row.ttlMs)).toEqual([0, 0, 0, 5000, 0]);
     expect(node.rows.map((row) => row.ifAbsent)).toEqual([false, false, false, false, true]);
     expect(node.rows[3]?.timeoutMs).toBeLessThanOrEqual(700);
@@ -105,7 +108,10 @@ describe('reading and writing', () => {
     const client = await connect(await startNode(), { pendingBytesMax: 2 ** 30 });
     const values = Array.from({ length: 24 }, (_, i) => new Uint8Array(1024 * 1024).fill(i));
     await Promise.all(values.map((value, i) => client.put(`big${i}`, value)));
-    const got = await client.getMany(values.map((_, i) => `big${i}`));
+    const got = await client.getMany(
+      values.map((_, i) => `big${i}`),
+      { snapshot: false },
+    );
     got.forEach((each, i) => {
       expect(Buffer.compare(each!.value, values[i]!)).toBe(0);
     });

@@ -79,7 +79,7 @@ test('a stalled deletePrefix holds one batch and two pages, and an abort leaves 
   const failed = failure(db.deletePrefix('k', { signal: aborted.signal }));
   await until(() => db.stats().succeeded === 2 + 511);
   expect([db.stats().pending, node.rows.length]).toEqual([1, 2 + 512]);
-  expect(scansOf(node)).toMatchObject(new Array(2).fill({ keysOnly: true, forDelete: true, consistency: 0 }));
+  expect(scansOf(node)).toMatchObject(new Array(2).fill({ keysOnly: true, forDelete: true, consistency: 2 }));
   aborted.abort();
   expect(await failed).toMatchObject({ code: 'CANCELLED', details: { deleted: 511 } });
   expect(db.stats().pending).toBe(0);

@@ -35,7 +35,10 @@ test('all pages of a scan and all steps of an update carry the span of the call'
   const db = await connect(node);
   for await (const _ of inTrace('1', () => db.scan()));
   await inTrace('2', () => db.update('a', () => 'v'));
-  expect(node.rows.map(({ traceparent }) => traceparent)).toEqual(['1', '1', '2', '2'].map((digit) => parent(digit)));
+  // The third request closes the snapshot.
+  expect(node.rows.map(({ traceparent }) => traceparent)).toEqual(
+    ['1', '1', '1', '2', '2'].map((digit) => parent(digit)),
+  );
 });
 
 test('the traceparent option replaces the active span, also if it returns nothing', async () => {

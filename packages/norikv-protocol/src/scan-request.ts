@@ -21,6 +21,8 @@ export interface ScanRequestFields {
   readonly view?: Uint8Array | undefined;
   /** Only for the first page. */
   readonly openSnapshot?: boolean | undefined;
+  /** With `openSnapshot`: no page follows one that reaches its limit. */
+  readonly limitIsTotal?: boolean | undefined;
 }
 
 /** Encodes the request for the page that follows `token`, to the same bytes as protobuf-es. */
@@ -42,4 +44,5 @@ export const encodeScanRequest = (fields: ScanRequestFields, token: Uint8Array, 
     to.integer(14, Number(scan.forDelete));
     if (scan.view !== undefined) to.bytes(15, scan.view);
     if (scan.openSnapshot) to.integer(16, 1);
+    if (scan.limitIsTotal) to.integer(17, 1);
   });

@@ -3,7 +3,7 @@ import {
   CLIENT_READS,
   checkCall,
   DELETE_PREFIX,
-  GET,
+  GET_MANY,
   LIVE_MAP,
   LOCK,
   NO_OPTIONS,
@@ -12,10 +12,12 @@ import {
   UPDATE,
   WATCH,
 } from './call-options.js';
-import { checkFlag, checkSignal, checkTimeout, toConsistency } from './checks.js';
+import { checkFlag, checkSignal, checkTimeout, toConsistency, toMaxStaleness, toTxnConsistency } from './checks.js';
 import type { ClientScope } from './client-scope.js';
 import { checkDeletePrefix, deleteKeys } from './delete-prefix.js';
 import { invalidArgument } from './errors.js';
+import { getAtOneInstant } from './get-many.js';
+import { InstantPages } from './instant-pages.js';
 import { type LiveMap, type LiveMapOptions, WatchedMap } from './live-map.js';
 import { LockAcquisition } from './lock.js';
 import type { LockSession } from './lock-session.js';
@@ -27,7 +29,7 @@ import type { RecipeClient } from './recipe-client.js';
 import type { RowBuilders } from './rows.js';
 import { iterateScan } from './scan-iterator.js';
 import { type ScanRange, type ScanSource, scanRange } from './scan-pages.js';
-import { SnapshotPages, SnapshotReader, SnapshotView } from './snapshot.js';
+import { SnapshotReader, SnapshotView } from './snapshot.js';
 import { runTransact } from './transact.js';
 import { type ShardOf, Transactions, type TxnSender } from './transactions.js';
 import type {
@@ -45,11 +47,13 @@ import type {
   As,
   Bytes,
   CountOptions,
+  CurrentReadOptions,
   Decoded,
   DeleteOptions,
   DeletePrefixOptions,
   DeleteResult,
   Format,
+  GetManyOptions,
   GetOptions,
   GetResult,
   JsonResult,
@@ -81,6 +85,16 @@ import type { Change, ChangeOrExpiry, ExpiryWatchOptions, Watch, WatchOptions } 
 
 /** @inline */
 type Work<Result> = (tx: Transaction) => Result | PromiseLike<Result>;
+
+const STALE = toConsistency('stale');
+
+/** Whether a read of several keys shows one instant. @throws NoriError `INVALID_ARGUMENT` */
+const showsOneInstant = (snapshot: boolean | undefined, consistency: number): boolean => {
+  if (snapshot === undefined) return consistency !== STALE;
+  if (checkFlag('snapshot', snapshot) && consistency === STALE)
+    throw invalidArgument('A snapshot is never stale; omit consistency');
+  return snapshot;
+};
 
 /** What the shared methods need from the transport of a client. */
 interface ClientBackend {
@@ -173,7 +187,7 @@ export abstract class BaseClient {
     record: ReadRecorder,
   ): Promise<GetResult | undefined> {
     const key = this.#backend.rows.toKey(given);
-    const isStale = toConsistency(options?.consistency) === toConsistency('stale');
+    const isStale = toConsistency(options?.consistency) === STALE;
     const found = await this.#backend.get(key, options, extra);
     if (!isStale) record(key, found?.version);
     return found;
@@ -186,22 +200,38 @@ export abstract class BaseClient {
   }
 
   /**
-   * Reads many values, in the order of `keys`. The first failure rejects the call. The reads are not atomic: for one
-   * instant, use {@link transact} or {@link snapshot}.
+   * Reads many values at one instant, in the order of `keys`. With `snapshot: false` or a stale level, each key is read
+   * separately, and the first failure rejects the call.
    */
-  getMany(keys: readonly Bytes[], options?: GetOptions, extra?: never): Promise<(GetResult | undefined)[]>;
+  getMany(keys: readonly Bytes[], options?: GetManyOptions, extra?: never): Promise<(GetResult | undefined)[]>;
   /** With `as`, the values are parsed JSON or strings. An invalid one is `INVALID_ARGUMENT`. */
   getMany<T = unknown, F extends Format = 'json'>(
     keys: readonly Bytes[],
-    options: As<GetOptions, F>,
+    options: As<GetManyOptions, F>,
     extra?: never,
   ): Promise<(GetResult<Decoded<F, T>> | undefined)[]>;
-  getMany(keys: readonly Bytes[], options?: GetOptions, extra?: never): Promise<(GetResult | undefined)[]>;
-  async getMany(keys: readonly Bytes[], options: AnyFormat<GetOptions> = NO_OPTIONS, extra?: never): Promise<unknown> {
+  getMany(keys: readonly Bytes[], options?: GetManyOptions, extra?: never): Promise<(GetResult | undefined)[]>;
+  async getMany(
+    keys: readonly Bytes[],
+    options: AnyFormat<GetManyOptions> = NO_OPTIONS,
+    extra?: never,
+  ): Promise<unknown> {
     if (!Array.isArray(keys)) throw invalidArgument('getMany takes an array of keys');
-    toFormat(checkCall(options, GET, extra).as);
+    const { snapshot, consistency, maxStalenessMs, as, timeoutMs, signal } = checkCall(options, GET_MANY, extra);
+    const format = toFormat(as);
+    const each = { consistency, maxStalenessMs, as, timeoutMs, signal };
     this.#backend.checkRoom(keys.length);
-    return Promise.all(Array.from(keys, (key: Bytes) => this.get(key, options as GetOptions)));
+    if (!showsOneInstant(snapshot, toConsistency(consistency)) || keys.length <= 1)
+      return Promise.all(Array.from(keys, (key: Bytes) => this.get(key, each as GetOptions)));
+    // Refuses a bound on a read that is not stale.
+    toMaxStaleness(each);
+    const copies = Array.from(keys, (key: Bytes) => this.#backend.rows.toKey(key));
+    const record = this.#backend.scope.ownWrites.readRecorder();
+    const entries = await getAtOneInstant(this.#viewHost(), copies, each as CurrentReadOptions);
+    return entries.map((entry, at) => {
+      record?.(copies[at]!, entry?.version);
+      return entry && format ? { ...entry, value: decodeValue(copies[at]!, entry.value, format) } : entry;
+    });
   }
 
   /**
@@ -311,8 +341,8 @@ export abstract class BaseClient {
     options: TransactOptions | VersionedTransactOptions = NO_OPTIONS,
     extra?: never,
   ): Promise<unknown> {
-    const host = this.#viewHost();
     const checked = checkCall(options, TRANSACT, extra);
+    const host = this.#viewHost(toTxnConsistency(checked.consistency));
     const withVersions = checkFlag('withVersions', checked.withVersions);
     const call = (reruns: Reruns): Promise<Committed<Result>> => runTransact(host, reruns, work, checked);
     const committed = await host.scope.ownWrites.during(checked.maxAttempts, call);
@@ -332,15 +362,22 @@ export abstract class BaseClient {
     return new SnapshotReader(host, view) as unknown as Snapshot;
   }
 
-  #viewHost(): ViewHost {
+  /** @param consistency applies to all requests, because a view does not remember it */
+  #viewHost(consistency?: 'lease'): ViewHost {
     const { scope, rows } = this.#backend;
     const traceparent = this.#backend.traceparent();
     return {
       scope,
       rows,
       convert: this.#transactions.convert,
-      send: async (fields, options) => this.#transactions.run(fields, options, traceparent),
-      scanSource: (range, timeoutMs) => this.#backend.scanSource(range, timeoutMs, traceparent),
+      send: async (fields, options) =>
+        this.#transactions.run(consistency ? { ...fields, consistency } : fields, options, traceparent),
+      scanSource: (range, timeoutMs) =>
+        this.#backend.scanSource(
+          consistency ? { ...range, consistency: toConsistency(consistency) } : range,
+          timeoutMs,
+          traceparent,
+        ),
     };
   }
 
@@ -352,7 +389,7 @@ export abstract class BaseClient {
    */
   txn<const Writes extends readonly TxnWrite[] = []>(
     txn: Txn<Writes>,
-    options: OperationOptions = NO_OPTIONS,
+    options: CurrentReadOptions = NO_OPTIONS,
     extra?: never,
   ): Promise<TxnResult<Writes>> {
     return this.#transactions.txn(txn, options, extra) as Promise<TxnResult<Writes>>;
@@ -398,8 +435,11 @@ export abstract class BaseClient {
   }
 
   /**
-   * Iterates over keys in byte order. By default each key is read linearizably with its page; `snapshot: true` reads
-   * all at one instant. Leaving the loop ends the scan. The iterator can be consumed once.
+   * Iterates over keys in byte order, as they were at one instant. With `snapshot: false` or a stale level, each page
+   * has current data instead. Leaving the loop ends the scan. The iterator can be consumed once.
+   *
+   * The iterator throws `COMPACTED`, `UNAVAILABLE` or `DEADLINE_EXCEEDED` if the node that holds that instant is lost
+   * after the first entry. `details.lastKey` is then the last key that it delivered.
    */
   scan(options?: ScanOptions, extra?: never): AsyncGenerator<ScanEntry, void, undefined>;
   /** With `keysOnly: true`, the entries are `{ key }`, and the nodes read no values. */
@@ -462,22 +502,24 @@ export abstract class BaseClient {
     checkDeletePrefix(bytes, all);
     const range = { ...scanRange({ prefix: bytes, keysOnly: true }, rows.toBytes), forDelete: true };
     const limits = { total: Number.POSITIVE_INFINITY, page: LIMITS.scanLimitDefault, signal: checkSignal(signal) };
-    const keys = iterateScan(this.#scanSource(range, options), range, limits) as AsyncIterable<ScanKey>;
+    const keys = iterateScan(
+      this.#scanSource(range, { timeoutMs, snapshot: false }),
+      range,
+      limits,
+    ) as AsyncIterable<ScanKey>;
     return deleteKeys(keys, this.#backend.deleter({ timeoutMs, signal }), deleteBatchSize, signal);
   }
 
   #scanSource(range: ScanRange, { timeoutMs, snapshot }: CountOptions): ScanSource {
-    if (checkFlag('snapshot', snapshot)) {
-      if (range.consistency === toConsistency('stale'))
-        throw invalidArgument('A snapshot is never stale; omit consistency');
-      return new SnapshotPages(this.#viewHost(), { ...range, consistency: toConsistency(undefined) }, timeoutMs);
-    }
-    const source = this.#backend.scanSource(range, timeoutMs === undefined ? undefined : checkTimeout(timeoutMs));
+    if (timeoutMs !== undefined) checkTimeout(timeoutMs);
+    const source = showsOneInstant(snapshot, range.consistency)
+      ? new InstantPages(this.#viewHost(), range, timeoutMs)
+      : this.#backend.scanSource(range, timeoutMs);
     const record = this.#backend.scope.ownWrites.readRecorder();
-    if (!record || range.keysOnly || range.countOnly || range.consistency === toConsistency('stale')) return source;
+    if (!record || range.keysOnly || range.countOnly || range.consistency === STALE) return source;
     const fetchPage = source.page.bind(source);
-    source.page = async (token, limit) => {
-      const page = await fetchPage(token, limit);
+    source.page = async (...args) => {
+      const page = await fetchPage(...args);
       for (const { key, version } of page.entries) record(key, version);
       return page;
     };

@@ -36,10 +36,15 @@ export const GET = shape(
   'consistency maxStalenessMs as timeoutMs signal',
   'ttlMs keepTtl ifAbsent ifVersion',
 );
+export const GET_MANY = shape(
+  'getMany(keys, { snapshot: false })',
+  'snapshot consistency maxStalenessMs as timeoutMs signal',
+  'ttlMs keepTtl ifAbsent ifVersion',
+);
 export const DELETE = shape('delete(key, { ifVersion: version })', 'ifVersion timeoutMs signal', 'ttlMs keepTtl');
 export const UPDATE = shape(
   'update(key, (entry) => value, { ttlMs: 60_000 })',
-  'ttlMs keepTtl maxAttempts timeoutMs signal',
+  'ttlMs keepTtl maxAttempts consistency timeoutMs signal',
 );
 
 export type RangeShapes = Readonly<Record<'scan' | 'page' | 'count', CallShape>>;
@@ -57,11 +62,11 @@ const readShapes = (owner: string, common: string): ViewShapes => {
   };
 };
 export const CLIENT_READS: RangeShapes = readShapes('', 'snapshot consistency maxStalenessMs timeoutMs signal');
-export const SNAPSHOT = shape('snapshot({ prefix })', 'prefix timeoutMs signal');
+export const SNAPSHOT = shape('snapshot({ prefix })', 'prefix consistency timeoutMs signal');
 export const SNAPSHOT_READS = readShapes('snapshot.', 'timeoutMs signal');
 export const TRANSACT = shape(
   'transact(async (tx) => { … }, { timeoutMs })',
-  'maxAttempts withVersions timeoutMs signal',
+  'maxAttempts withVersions consistency timeoutMs signal',
 );
 export const TX_READS: ViewShapes = {
   ...readShapes('tx.', ''),
@@ -87,7 +92,7 @@ export const BATCH_DELETE = /* @__PURE__ */ shape(
 export const WATCH_CLUSTER = /* @__PURE__ */ shape('watchCluster({ signal })', 'signal');
 
 export const TXN = shape('txn({ checks, reads, writes }, { timeoutMs })', 'checks reads writes');
-export const TXN_OPTIONS = shape(TXN.form, 'timeoutMs signal');
+export const TXN_OPTIONS = shape(TXN.form, 'consistency timeoutMs signal');
 export const TXN_CHECK = shape('txn({ checks: [{ key, version }] })', 'key version absent present');
 export const TXN_PUT = shape(
   "txn({ checks: [{ key, version }], writes: [{ type: 'put', key, value }] })",

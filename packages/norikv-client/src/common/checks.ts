@@ -47,8 +47,7 @@ export const checkSignal = (signal: AbortSignal | undefined): AbortSignal | unde
 };
 
 const CONSISTENCIES: Readonly<Record<Consistency, number>> = {
-  // Lease is the wire default, so the column can be omitted.
-  lease: ConsistencyNumber.UNSPECIFIED,
+  lease: ConsistencyNumber.LEASE,
   linearizable: ConsistencyNumber.LINEARIZABLE,
   stale: ConsistencyNumber.STALE_OK,
   stale_ok: ConsistencyNumber.STALE_OK,
@@ -57,12 +56,21 @@ const CONSISTENCIES: Readonly<Record<Consistency, number>> = {
 /** The wire field is a uint32. */
 const STALENESS_MAX_MS = 0xffff_ffff;
 
-/** Converts a consistency level to its protobuf enum value. */
+/** Converts a consistency level to its protobuf enum value. Never 0, which a node of 0.7.0 takes for `lease`. */
 export const toConsistency = (consistency: Consistency | undefined): number => {
-  if (consistency === undefined) return CONSISTENCIES.lease;
+  if (consistency === undefined) return CONSISTENCIES.linearizable;
   if (Object.hasOwn(CONSISTENCIES, consistency)) return CONSISTENCIES[consistency];
   const allowed = Object.keys(CONSISTENCIES).join(', ');
   throw invalidArgument(`consistency is ${valueText(consistency)}; expected one of ${allowed}`);
+};
+
+/** Checks the level of a transaction, an update or a snapshot. Returns undefined for the default. */
+export const toTxnConsistency = (consistency: Consistency | undefined): 'lease' | undefined => {
+  if (consistency === undefined || consistency === 'linearizable') return undefined;
+  if (consistency === 'lease') return consistency;
+  throw invalidArgument(
+    `consistency is ${valueText(consistency)}; expected linearizable or lease, because this call is never stale`,
+  );
 };
 
 /** Returns the staleness bound, or 0 for none. */

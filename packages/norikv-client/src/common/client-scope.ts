@@ -17,7 +17,7 @@ export interface Clock {
 /** What outlives a call: a watch, a wait or a lock. It ends when its signal is aborted or the client closes. */
 type Stop = (error: NoriError) => void;
 
-const cancelled = (what: string, cause: unknown): NoriError =>
+export const cancelled = (what: string, cause: unknown): NoriError =>
   new NoriError('CANCELLED', `The ${what} was cancelled`, {}, { cause });
 
 /** The lifetime of a client, and what its watches, locks and live maps need from the runtime. */

@@ -38,6 +38,8 @@ export interface NoriErrorDetails {
   readonly expiresAtMs?: number | undefined;
   /** For `batch` with `atomic: false`: the result or error of each operation. */
   readonly results?: readonly (BatchResult | NoriError)[] | undefined;
+  /** For a scan that has lost its snapshot: the last key that it delivered. */
+  readonly lastKey?: Uint8Array | undefined;
   /** For `deletePrefix`: the number of keys that it deleted. A lower bound after `OUTCOME_UNKNOWN` and `CANCELLED`. */
   readonly deleted?: number | undefined;
 }

@@ -38,9 +38,11 @@ export class RangeReader {
     const range = rangeAfter(this.#range('page', options, extra), options.cursor);
     const limit = checkInteger('limit', options.limit ?? PAGE_LIMIT_DEFAULT, 1, LIMITS.scanLimitMax);
     const format = toFormat(options.as);
+    const { timeoutMs, signal, snapshot = false } = options;
     const found: ScanKey[] = [];
     // One more entry shows whether this page is the last.
-    for await (const entry of this.#iterate(range, options, limit + 1, undefined)) found.push(entry as ScanKey);
+    const entries = this.#iterate(range, { timeoutMs, signal, snapshot }, limit + 1, undefined);
+    for await (const entry of entries) found.push(entry as ScanKey);
     return {
       entries: found.slice(0, limit).map((entry) => decodeKeyed(entry, format)),
       cursor: found.length > limit ? encodeCursor(range, found[limit - 1]!.key) : undefined,

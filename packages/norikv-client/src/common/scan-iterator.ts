@@ -27,6 +27,15 @@ interface ScanLimits {
   readonly format?: Format | undefined;
 }
 
+/** Stops the source of an iterator that was dropped unfinished, which would otherwise keep renewing its snapshot. */
+const dropped =
+  typeof FinalizationRegistry === 'undefined'
+    ? undefined
+    : new FinalizationRegistry<ScanSource>((source) => source.stop(undefined));
+
+const fetchPage = (source: ScanSource, token: Uint8Array, left: number, { page }: ScanLimits): Promise<ScanPage> =>
+  source.page(token, Math.min(left, page), left <= page);
+
 async function* run(
   source: ScanSource,
   { keysOnly }: ScanRange,
@@ -35,9 +44,10 @@ async function* run(
 ): AsyncGenerator<ScanKey<Bytes>, void, undefined> {
   const { signal } = limits;
   const unsubscribe = signal && source.stopWith(signal);
+  let left = limits.total;
+  let isRegistered = false;
   try {
-    let left = limits.total;
-    let next = left > 0 ? source.page(FIRST_PAGE, Math.min(left, limits.page)) : undefined;
+    let next = left > 0 ? fetchPage(source, FIRST_PAGE, left, limits) : undefined;
     while (next !== undefined) {
       const page: ScanPage = await next;
       // A transaction adds its own puts to a page.
@@ -45,8 +55,13 @@ async function* run(
       left -= entries.length;
       next = undefined;
       const hasMore = page.nextToken.length > 0 && left > 0;
+      if (hasMore && !isRegistered) {
+        // Only the iterator refers to `position`.
+        dropped?.register(position, source, position);
+        isRegistered = true;
+      }
       if (hasMore && !source.isOnDemand) {
-        next = source.page(page.nextToken, Math.min(left, limits.page));
+        next = fetchPage(source, page.nextToken, left, limits);
         // Avoid an unhandled rejection if the caller stops before it needs this page.
         next.catch(() => {});
       }
@@ -58,7 +73,7 @@ async function* run(
         source.onEntry?.();
         yield decodeKeyed(toResult(entries[position.at++]!, keysOnly), limits.format);
       }
-      if (hasMore) next ??= source.page(page.nextToken, Math.min(left, limits.page));
+      if (hasMore) next ??= fetchPage(source, page.nextToken, left, limits);
     }
   } catch (error) {
     if (error instanceof NoriError) throw error;
@@ -66,7 +81,8 @@ async function* run(
   } finally {
     position.entries = [];
     unsubscribe?.();
-    await source.stop(undefined);
+    if (isRegistered) dropped?.unregister(position);
+    source.stop(undefined);
   }
 }
 

@@ -26,6 +26,8 @@ export interface ScanPage {
   readonly covered?: KeyRangeFields;
   /** With `openSnapshot`: the view for the following pages, if there are any. */
   readonly view?: Uint8Array;
+  /** The scan has started again, so the counts of earlier pages are void. Those pages had no entries. */
+  readonly isRestart?: boolean;
 }
 
 /** Fetches the pages of one scan. */
@@ -34,10 +36,13 @@ export interface ScanSource {
   readonly isOnDemand?: boolean;
   /** Called before the consumer gets an entry. It may throw. */
   onEntry?(): void;
-  /** Fetches the page that follows `token`. */
-  page(token: Uint8Array, limit: number): Promise<ScanPage>;
+  /**
+   * Fetches the page that follows `token`.
+   * @param limitIsTotal the caller wants no more than `limit` further entries in all
+   */
+  page(token: Uint8Array, limit: number, limitIsTotal?: boolean): Promise<ScanPage>;
   /** Cancels the page in flight, and frees what the scan holds. */
-  stop(reason: unknown): void | Promise<void>;
+  stop(reason: unknown): void;
   /** Calls {@link stop} when `signal` is aborted. Returns a function that unsubscribes. */
   stopWith(signal: AbortSignal): () => void;
 }
@@ -79,13 +84,14 @@ export const countKeys = async (source: ScanSource, signal: AbortSignal | undefi
     let total = 0;
     let token = FIRST_PAGE;
     do {
-      const { entries, count = 0, nextToken } = await source.page(token, 0);
+      const { entries, count = 0, nextToken, isRestart } = await source.page(token, 0);
+      if (isRestart) total = 0;
       total += count + entries.length;
       token = nextToken;
     } while (token.length > 0);
     return total;
   } finally {
     unsubscribe?.();
-    await source.stop(undefined);
+    source.stop(undefined);
   }
 };

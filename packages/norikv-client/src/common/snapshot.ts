@@ -1,18 +1,27 @@
 // Opens, renews and closes snapshots.
-import { hashTagOf, LIMITS } from 'norikv-protocol';
+import { LIMITS } from 'norikv-protocol';
 import { SNAPSHOT_READS } from './call-options.js';
-import { checkSignal } from './checks.js';
+import { checkSignal, toTxnConsistency } from './checks.js';
+import { cancelled } from './client-scope.js';
 import { invalidArgument, type NoriError } from './errors.js';
 import { type ScanPage, type ScanRange, type ScanSource, toBound } from './scan-pages.js';
-import type { OperationOptions } from './types.js';
-import { toEntry } from './values.js';
-import { EMPTY_TXN, type Found, ignore, openedView, readInParts, type ViewHost, ViewReader } from './view-reader.js';
+import type { GetResult, OperationOptions } from './types.js';
+import {
+  EMPTY_TXN,
+  entriesOf,
+  type Found,
+  ignore,
+  openedView,
+  readInParts,
+  type ViewHost,
+  ViewReader,
+} from './view-reader.js';
 import type { SnapshotOptions } from './view-types.js';
 import { Wait } from './wait.js';
 
 const RENEW_MS = LIMITS.snapshotIdleMsMax / 4;
-/** A scan whose consumer takes no entry during this many renewals, or ten minutes, counts as abandoned. */
-const IDLE_RENEWALS_MAX = 40;
+/** A scan whose consumer takes no entry for a day counts as abandoned, even if its iterator is still reachable. */
+const IDLE_RENEWALS_MAX = 86_400_000 / RENEW_MS;
 /** A snapshot that cannot be closed ends by itself, so nobody waits long for that. */
 const CLOSE_TIMEOUT_MS = 1_000;
 
@@ -29,19 +38,16 @@ export class SnapshotView {
   #error: NoriError | undefined;
   #closing: Promise<void> | undefined;
 
-  /**
-   * An abort does not cancel the request, so that the snapshot can be closed when it arrives.
-   * @param purpose a snapshot for one scan or count is implicit: a node may end it early to make room for another
-   */
-  static async open(host: ViewHost, options: SnapshotOptions, purpose?: 'scan'): Promise<SnapshotView> {
-    const implicit = purpose === 'scan' || undefined;
+  /** An abort does not cancel the request, so that the snapshot can be closed when it arrives. */
+  static async open(host: ViewHost, options: SnapshotOptions): Promise<SnapshotView> {
+    const consistency = toTxnConsistency(options.consistency);
     const { prefix = '', timeoutMs, signal } = options;
     // The caller may reuse its bytes.
     const snapshotPrefix = new Uint8Array(toBound(host.rows.toBytes, 'prefix', prefix));
     const wait = new Wait(host.scope.clock);
     const leave = host.scope.join('snapshot', checkSignal(signal), (error) => wait.stop(error));
     const opening = host
-      .send({ ...EMPTY_TXN, openView: 'snapshot', implicit, snapshotPrefix }, { timeoutMs })
+      .send({ ...EMPTY_TXN, openView: 'snapshot', consistency, snapshotPrefix }, { timeoutMs })
       .then((response) => new SnapshotView(host, openedView(response), snapshotPrefix));
     try {
       return (await wait.for(opening)).closeWithClient();
@@ -83,15 +89,15 @@ export class SnapshotView {
     throw this.#error ?? invalidArgument('The snapshot is closed. Await its reads before you close it');
   }
 
-  async read(keys: readonly Uint8Array[], options: OperationOptions): Promise<Found[]> {
+  /** @param limits returns the timeout and the signal for a request */
+  async read(keys: readonly Uint8Array[], limits: () => OperationOptions): Promise<(GetResult | undefined)[]> {
     const view = this.bytes();
     if (!keys.every((key) => hasPrefix(key, this.#prefix))) {
       throw invalidArgument(
         "A key is outside the snapshot's prefix. To read it, open a snapshot with a shorter prefix, or none",
       );
     }
-    const found = await readInParts(keys, (reads) => this.#host.send({ ...EMPTY_TXN, reads, view }, options));
-    return found.map((read) => read && toEntry(read.value, read.version, read.expiresAtMs));
+    return entriesOf(await readInParts(keys, (reads) => this.#host.send({ ...EMPTY_TXN, reads, view }, limits())));
   }
 
   /** Keeps the snapshot from ending as idle. A failure is ignored, because the next read reports a lost snapshot. */
@@ -119,75 +125,61 @@ export class SnapshotView {
 export class SnapshotPages implements ScanSource {
   readonly #host: ViewHost;
   readonly #range: ScanRange;
-  readonly #timeoutMs: number | undefined;
-  readonly #ownsView: boolean;
+  readonly #timeoutMs: () => number | undefined;
+  readonly #view: SnapshotView;
+  readonly #onAbort: () => void;
   #signal: AbortSignal | undefined;
-  #view: SnapshotView | undefined;
+  /** The source of the latest page. */
   #pages: ScanSource | undefined;
   #unsubscribe: (() => void) | undefined;
   #stopTimer: (() => void) | undefined;
   #idleRenewals = 0;
-  /** False where the close would double the time of a scan with a `limit`. */
-  #awaitsClose = true;
 
-  /** Without `view`, the first page opens a snapshot, and the end of the scan closes it. */
-  constructor(host: ViewHost, range: ScanRange, timeoutMs: number | undefined, view?: SnapshotView) {
+  /**
+   * @param timeoutMs returns the timeout of the next page
+   * @param onAbort is called when the signal is aborted
+   */
+  constructor(
+    host: ViewHost,
+    range: ScanRange,
+    timeoutMs: () => number | undefined,
+    view: SnapshotView,
+    onAbort: () => void = ignore,
+  ) {
     this.#host = host;
     this.#range = range;
     this.#timeoutMs = timeoutMs;
     this.#view = view;
-    this.#ownsView = view === undefined;
+    this.#onAbort = onAbort;
   }
 
   async page(token: Uint8Array, limit: number): Promise<ScanPage> {
-    const { prefix } = this.#range;
-    if (this.#view === undefined && hashTagOf(prefix) !== prefix) return this.#openWithPage(token, limit);
-    const options = { prefix, timeoutMs: this.#timeoutMs, signal: this.#signal };
-    this.#view ??= await SnapshotView.open(this.#host, options, 'scan');
-    this.#pages ??= this.#start(this.#view);
-    // After an abort, the page fails with CANCELLED instead.
-    if (!this.#signal?.aborted) this.#view.bytes();
-    const page = await this.#pages.page(token, limit);
-    // The consumer may take long for the last page, and no longer needs the nodes.
-    if (this.#ownsView && page.nextToken.length === 0) void this.#view.close();
-    return page;
+    if (this.#signal?.aborted) throw cancelled('scan', this.#signal.reason);
+    const view = this.#view.bytes();
+    if (this.#pages === undefined) this.#start();
+    this.#pages = this.#host.scanSource({ ...this.#range, view }, this.#timeoutMs());
+    return this.#pages.page(token, limit);
   }
 
-  /** Within one hash tag, a short scan takes a single request. */
-  async #openWithPage(token: Uint8Array, limit: number): Promise<ScanPage> {
-    const source = this.#host.scanSource({ ...this.#range, openSnapshot: true }, this.#timeoutMs);
-    const unsubscribe = this.#signal && source.stopWith(this.#signal);
-    const page = await source.page(token, limit).finally(unsubscribe);
-    if (page.view !== undefined) {
-      this.#view = new SnapshotView(this.#host, page.view, this.#range.prefix).closeWithClient();
-      this.#pages = this.#start(this.#view);
-      this.#awaitsClose = false;
-    }
-    return page;
-  }
-
-  #start(view: SnapshotView): ScanSource {
-    view.checkRange(this.#range);
-    const pages = this.#host.scanSource({ ...this.#range, view: view.bytes() }, this.#timeoutMs);
+  #start(): void {
+    this.#view.checkRange(this.#range);
     this.#unsubscribe = this.#host.scope.join('scan', this.#signal, ({ code, cause }) => {
       // A closing client fails the page in flight itself.
-      if (code === 'CANCELLED') void this.stop(cause);
-      else this.#stopTimer?.();
+      if (code !== 'CANCELLED') return this.#stopTimer?.();
+      this.stop(cause);
+      this.#onAbort();
     });
-    this.#renewLater(view);
-    return pages;
+    this.#renewLater();
   }
 
   onEntry(): void {
     this.#idleRenewals = 0;
   }
 
-  async stop(reason: unknown): Promise<void> {
+  stop(reason: unknown): void {
     this.#stopTimer?.();
     this.#unsubscribe?.();
-    void this.#pages?.stop(reason);
-    const closing = this.#ownsView ? this.#view?.close() : undefined;
-    if (this.#awaitsClose && !this.#signal?.aborted) await closing;
+    this.#pages?.stop(reason);
   }
 
   stopWith(signal: AbortSignal): () => void {
@@ -195,14 +187,14 @@ export class SnapshotPages implements ScanSource {
     return ignore;
   }
 
-  #renewLater(view: SnapshotView): void {
+  #renewLater(): void {
     const renew = (): void => {
-      if (view.isClosed || ++this.#idleRenewals > IDLE_RENEWALS_MAX) {
+      if (this.#view.isClosed || ++this.#idleRenewals > IDLE_RENEWALS_MAX) {
         this.#unsubscribe?.();
         return;
       }
-      view.renew();
-      this.#renewLater(view);
+      this.#view.renew();
+      this.#renewLater();
     };
     this.#stopTimer = this.#host.scope.clock.after(RENEW_MS, renew, { unref: true });
   }
@@ -220,11 +212,11 @@ export class SnapshotReader extends ViewReader {
   }
 
   protected read(keys: readonly Uint8Array[], options: OperationOptions): Promise<Found[]> {
-    return this.#view.read(keys, options);
+    return this.#view.read(keys, () => options);
   }
 
   protected source(range: ScanRange, { timeoutMs }: OperationOptions): ScanSource {
-    return new SnapshotPages(this.#host, range, timeoutMs, this.#view);
+    return new SnapshotPages(this.#host, range, () => timeoutMs, this.#view);
   }
 
   close(): Promise<void> {

@@ -23,8 +23,8 @@ export interface Version {
 /**
  * The consistency level of a read.
  *
- * - `lease`: linearizable, served under the leader's lease.
  * - `linearizable`: confirmed by a quorum, without relying on clocks.
+ * - `lease`: saves that round trip, but may be outdated if the leader's clocks have stopped during a pause.
  * - `stale` or `stale_ok`: served from any replica's applied state.
  */
 export type Consistency = 'lease' | 'linearizable' | 'stale' | 'stale_ok';
@@ -42,7 +42,7 @@ export type Decoded<F extends Format, T> = F extends 'text' ? string : T;
 
 /** Consistency options of gets and scans. */
 export interface FreshnessOptions {
-  /** Default: `lease`. */
+  /** Default: `linearizable`. */
   readonly consistency?: Consistency | undefined;
   /**
    * With `stale`: the result includes every write acknowledged at least this many milliseconds before the read. A
@@ -59,6 +59,12 @@ export interface OperationOptions {
   readonly signal?: AbortSignal | undefined;
 }
 
+/** Options of a call whose reads are never stale, such as `txn`. */
+export interface CurrentReadOptions extends OperationOptions {
+  /** See {@link Consistency}. Default: `linearizable`. */
+  readonly consistency?: 'linearizable' | 'lease' | undefined;
+}
+
 /** Options of `put`. */
 export interface PutOptions extends OperationOptions {
   /** The time to live in milliseconds, a positive integer. Default: no expiry. */
@@ -71,13 +77,19 @@ export interface PutOptions extends OperationOptions {
   readonly ifVersion?: Version;
 }
 
-/** Options of `get` and `getMany`. */
+/** Options of `get`. */
 export interface GetOptions extends OperationOptions, FreshnessOptions {
   /**
    * `bytes` (the default), `text` or `json`. The last two select the method's overload with {@link As}, which decodes
    * the value. Invalid UTF-8 or JSON is then `INVALID_ARGUMENT`.
    */
   readonly as?: 'bytes' | undefined;
+}
+
+/** Options of `getMany`. */
+export interface GetManyOptions extends GetOptions {
+  /** False reads each key separately, instead of all at one instant. Default: true, unless the read is stale. */
+  readonly snapshot?: boolean | undefined;
 }
 
 /** Options of `delete`. */
@@ -87,7 +99,7 @@ export interface DeleteOptions extends OperationOptions {
 }
 
 /** Options of `update` and `updateJson`. The deadline covers all rounds, including the time spent in the function. */
-export interface UpdateOptions extends OperationOptions {
+export interface UpdateOptions extends CurrentReadOptions {
   /** The time to live of the new value in milliseconds, or null for no expiry. Default: the key keeps its expiry. */
   readonly ttlMs?: number | null | undefined;
   /** True by default, unless `ttlMs` is given. False removes the expiry. */
@@ -159,7 +171,10 @@ export interface KeyRange {
 
 /** Options of `count`. */
 export interface CountOptions extends KeyRange, FreshnessOptions {
-  /** Reads all keys at one instant, in a snapshot that ends with the call. */
+  /**
+   * True reads all keys at one instant, and false reads current data page by page. Default: true, except for `page`
+   * and for stale reads.
+   */
   readonly snapshot?: boolean | undefined;
   /** The deadline for each page in milliseconds. Default: the client's `timeoutMs`. */
   readonly timeoutMs?: number | undefined;

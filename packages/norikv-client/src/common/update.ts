@@ -1,6 +1,6 @@
 // The read-modify-write loop behind `update` and `updateJson`.
 import { AbortRegistry } from './abort-registry.js';
-import { checkSignal, checkTimeout, toKeepTtl, toTtl } from './checks.js';
+import { checkSignal, checkTimeout, toKeepTtl, toTtl, toTxnConsistency } from './checks.js';
 import type { ClientScope } from './client-scope.js';
 import { invalidArgument, NoriError } from './errors.js';
 import { binaryText } from './key-order.js';
@@ -51,12 +51,13 @@ export const runUpdate = async (
   reruns: Reruns,
   givenKey: Bytes,
   updater: Updater,
-  { ttlMs, keepTtl, timeoutMs = defaultTimeoutMs, signal }: UpdateOptions,
+  { ttlMs, keepTtl, consistency, timeoutMs = defaultTimeoutMs, signal }: UpdateOptions,
 ): Promise<GetResult | undefined> => {
   const { key } = unpooledRows.getRow(givenKey);
   if (typeof updater !== 'function') throw invalidArgument('update takes a function: update(key, (entry) => value)');
   toTtl(ttlMs ?? undefined);
   const keepsTtl = toKeepTtl(keepTtl ?? ttlMs === undefined, ttlMs);
+  toTxnConsistency(consistency);
   checkSignal(signal);
   const deadlineMs = clock.now() + checkTimeout(timeoutMs);
   const hasRead: ReadTest = (id, kind) => kind !== 'touch' && id === binaryText(key);
@@ -92,7 +93,7 @@ export const runUpdate = async (
 
   for (;;) {
     reruns.onFirstRead();
-    const entry = await host.get(key, { timeoutMs: timeLeft(), signal });
+    const entry = await host.get(key, { consistency, timeoutMs: timeLeft(), signal });
     // Copied first, because the function may modify the entry.
     const condition = entry === undefined ? { ifAbsent: true } : { ifVersion: { ...entry.version } };
     const result = await bounded(reruns.run(() => updater(entry)));

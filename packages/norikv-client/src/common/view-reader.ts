@@ -7,8 +7,17 @@ import { type AnyScan, type AnyScanOptions, RangeReader } from './range-reader.j
 import type { RowBuilders } from './rows.js';
 import type { ScanRange, ScanSource } from './scan-pages.js';
 import type { Txn } from './txn-types.js';
-import type { AnyFormat, Bytes, CountOptions, Format, OperationOptions, Paged } from './types.js';
-import { decodeValue, toFormat } from './values.js';
+import type {
+  AnyFormat,
+  Bytes,
+  CountOptions,
+  Format,
+  GetResult,
+  OperationOptions,
+  Paged,
+  ResultBytes,
+} from './types.js';
+import { decodeValue, toEntry, toFormat } from './values.js';
 
 /** A client, as one snapshot or `transact` call sees it. All requests join the trace of that call. */
 export interface ViewHost {
@@ -18,6 +27,8 @@ export interface ViewHost {
   send(fields: TxnFields, options: OperationOptions): Promise<TxnResultFields>;
   scanSource(range: ScanRange, timeoutMs: number | undefined): ScanSource;
 }
+
+type Read = TxnReadFields | undefined;
 
 export const EMPTY_TXN: TxnFields = { checks: [], reads: [], writes: [] };
 
@@ -29,6 +40,15 @@ export const openedView = (response: TxnResultFields): Uint8Array => {
   throw new NoriError('INTERNAL', 'The node has opened no view');
 };
 
+/** The results of a request that has read these keys. */
+export const readsOf = (response: TxnResultFields, keys: readonly Uint8Array[]): readonly Read[] => {
+  if (response.ok && response.reads.length === keys.length) return response.reads;
+  throw new NoriError('INTERNAL', 'A node did not return one result per key');
+};
+
+export const entriesOf = (reads: readonly Read[]): (GetResult | undefined)[] =>
+  reads.map((read) => read && toEntry(read.value as ResultBytes, read.version, read.expiresAtMs));
+
 /** Reads any number of keys. It halves its requests while a node refuses them, because values may be too large. */
 export const readInParts = async (
   keys: readonly Uint8Array[],
@@ -39,9 +59,7 @@ export const readInParts = async (
   while (found.length < keys.length) {
     const part = keys.slice(found.length, found.length + size);
     try {
-      const response = await send(part);
-      if (response.ok && response.reads.length === part.length) found.push(...response.reads);
-      else throw new NoriError('INTERNAL', 'A node did not return one result per key');
+      found.push(...readsOf(await send(part), part));
     } catch (error) {
       if ((error as NoriError).code !== 'INVALID_ARGUMENT' || part.length === 1) throw error;
       size = part.length >> 1;

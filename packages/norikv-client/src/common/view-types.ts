@@ -4,6 +4,7 @@ import type { Increment, TouchOptions, TxnCheck } from './txn-types.js';
 import type {
   As,
   Bytes,
+  CurrentReadOptions,
   Decoded,
   Format,
   GetOptions,
@@ -96,7 +97,7 @@ interface Reads<V, Options, Get = Options> {
 export interface Reader extends Reads<Version | undefined, unknown> {}
 
 /** Options of `snapshot`. The deadline and the signal apply only to opening it. */
-export interface SnapshotOptions extends OperationOptions {
+export interface SnapshotOptions extends CurrentReadOptions {
   /**
    * Limits the snapshot to the keys with this prefix. Other reads fail with `INVALID_ARGUMENT`. With a whole hash tag
    * in it, the snapshot needs only that tag's Raft group.
@@ -119,7 +120,7 @@ type Expiry = Pick<PutOptions, 'ttlMs' | 'keepTtl'>;
 type NewExpiry = Pick<TouchOptions, 'ttlMs'>;
 
 /** Options of `transact`. The deadline covers all runs of the function. */
-export interface TransactOptions extends OperationOptions {
+export interface TransactOptions extends CurrentReadOptions {
   /** How often the function may run before the call fails with `CONFLICT`. Default: unlimited. */
   readonly maxAttempts?: number | undefined;
   /** For `true`, see {@link VersionedTransactOptions}. */

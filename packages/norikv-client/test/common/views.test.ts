@@ -27,6 +27,7 @@ const start = () => {
     entries: [...'abc'].map((key) => ({ ...found, key: utf8(key) })),
     nextToken: utf8(token.length > 0 ? '' : 'next'),
     covered,
+    view,
   }));
   const db: BaseClient = Reflect.construct(BaseClient, [
     {
@@ -532,30 +533,6 @@ test('instanceof accepts the errors of another copy of the package, but a subcla
 });
 
 describe('a snapshot', () => {
-  test('is marked as implicit only if a scan or count has opened it', async () => {
-    const { db, sent } = start();
-    await db.count({ snapshot: true });
-    await db.page({ snapshot: true });
-    await (await db.snapshot()).close();
-    expect(sent().flatMap(({ openView, implicit = false }) => (openView ? [implicit] : []))).toEqual([
-      true,
-      true,
-      false,
-    ]);
-  });
-
-  test('of a hash tag is opened by the first page', async () => {
-    const { db, page, txn, sent, settled } = start();
-    const [options, snapshotPrefix] = [{ prefix: '{t}', snapshot: true }, utf8('{t}')];
-    const last = { entries: [], count: 1, nextToken: utf8(''), covered };
-    page.mockResolvedValueOnce(last);
-    expect([await db.count(options), sent()]).toEqual([1, []]);
-    page.mockResolvedValueOnce({ ...last, nextToken: utf8('next'), view });
-    expect(await settled(db.count(options))).toBe(4);
-    expect(sent()).toMatchObject([{ closeView: true, view }]);
-    expect(txn.mock.calls.map(([, key]) => [...key])).toEqual(sent().map(() => [...snapshotPrefix]));
-  });
-
   test('refuses reads outside its prefix', async () => {
     const { db } = start();
     const snapshot = await db.snapshot({ prefix: 'a' });
@@ -563,26 +540,6 @@ describe('a snapshot', () => {
     for (const read of [snapshot.getMany(['a', 'b']), snapshot.count(), snapshot.count({ gte: 'a' }), snapshot.page()])
       await expect(read).rejects.toThrow("outside the snapshot's prefix");
     await expect(db.snapshot({ prefix: 7 } as never)).rejects.toMatchObject({ code: 'INVALID_ARGUMENT' });
-  });
-
-  test('of a scan is closed at the end, after a break, an error and an abort', async () => {
-    const { db, page, closes } = start();
-    await db.count({ snapshot: true });
-    await db.page({ snapshot: true });
-    // The second page never arrives.
-    const first = page.getMockImplementation()!;
-    page.mockImplementation((token) => (token.length > 0 ? never() : first(token)));
-    for await (const _ of db.scan({ snapshot: true })) break;
-    page.mockRejectedValueOnce(new NoriError('COMPACTED', 'lost'));
-    await expect(db.scan({ snapshot: true }).next()).rejects.toMatchObject({ code: 'COMPACTED' });
-    expect(closes()).toBe(4);
-    const controller = new AbortController();
-    const scan = db.scan({ snapshot: true, signal: controller.signal });
-    await scan.next();
-    controller.abort();
-    expect(closes()).toBe(5);
-    await expect(scan.next()).rejects.toMatchObject({ code: 'CANCELLED' });
-    expect(closes()).toBe(5);
   });
 
   test('is closed if it arrives after an abort, and with its client', async () => {
@@ -610,9 +567,9 @@ describe('a snapshot', () => {
     expect(await renewalsIn(5)).toBe(0);
     const scan = snapshot.scan();
     for (const [minutes, renewals] of [
-      [9, 36],
-      [9, 36],
-      [60, 40],
+      [20, 80],
+      [20, 80],
+      [25 * 60, 24 * 240],
     ]) {
       await scan.next();
       expect(await renewalsIn(minutes)).toBe(renewals);

@@ -265,5 +265,5 @@ test('getMany sends nothing if it exceeds the queue', async () => {
   const { code, message } = await failure(client.getMany(['a', 'b', 'c']));
   expect([code, message]).toEqual(['RESOURCE_EXHAUSTED', expect.stringMatching(/^3 keys/)]);
   await client.getMany(['a', 'b']);
-  expect(node.rows).toHaveLength(2);
+  expect(node.rows).toHaveLength(1);
 });

@@ -13,9 +13,11 @@ import { create, fromBinary, type MessageInitShape, toBinary } from '@bufbuild/p
 import {
   CLUSTER_ID_HEADER,
   ClusterViewSchema,
+  decodeTxnRequest,
   ErrorCode,
   type ErrorDetail,
   ErrorDetailSchema,
+  encodeTxnResponse,
   frameMessage,
   HealthCheckResponseSchema,
   KEY_HASH_NAME,
@@ -42,6 +44,7 @@ export interface ReceivedRow {
   readonly key: Uint8Array;
   readonly value: Uint8Array;
   readonly scan: Uint8Array;
+  readonly txn: Uint8Array;
   readonly consistency: number;
   readonly timeoutMs: number;
   readonly sequence: number;
@@ -332,11 +335,11 @@ export class FakeNode {
       const rows: ReceivedRow[] = [];
       reader.reset(frame);
       while (reader.next()) {
-        const { id, kind, key, value, scan, consistency, timeoutMs } = reader;
+        const { id, kind, key, value, scan, txn, consistency, timeoutMs } = reader;
         const { sequence, ageMs, ttlMs, ifAbsent, atomicCount, traceparent } = reader;
         const ifVersion = reader.ifVersion ? { term: reader.ifVersionTerm, index: reader.ifVersionIndex } : undefined;
         const origin = { client: hex(frame.clientId), floor: frame.floor, isProxy };
-        const what = { id, kind, key, value, scan, consistency, timeoutMs };
+        const what = { id, kind, key, value, scan, txn, consistency, timeoutMs };
         rows.push({ ...what, sequence, ageMs, ttlMs, ifAbsent, ifVersion, atomicCount, traceparent, ...origin });
       }
       this.rows.push(...rows);
@@ -407,11 +410,20 @@ export class FakeNode {
         entry === undefined ? builder.absent(id) : builder.value(id, entry.value, entry.term, entry.index);
     }
     if (row.kind === OPERATION_KIND.scan) return (builder, id) => builder.value(id, this.#scan(row.scan), 0, 0);
+    if (row.kind === OPERATION_KIND.readTxn) return (builder, id) => builder.value(id, this.#read(row.txn), 0, 0);
     const index = ++this.#index;
     if (row.kind === 2) this.#data.set(key, { value: row.value.slice(), term: 1, index });
     else this.#data.delete(key);
     const existed = row.kind === 2 || entry !== undefined;
     return (builder, id) => builder.written(id, 1, index, existed);
+  }
+
+  #read(message: Uint8Array): Uint8Array {
+    const reads = decodeTxnRequest(message).reads.map((key) => {
+      const entry = this.#data.get(hex(key));
+      return entry && { value: entry.value, version: { term: entry.term, index: entry.index }, expiresAtMs: 0 };
+    });
+    return encodeTxnResponse({ ok: true, reads, writes: [] });
   }
 
   #scriptedScan(): ErrorDetail | 'silence' | undefined {
@@ -441,6 +453,8 @@ export class FakeNode {
       version: { term: BigInt(term), index: BigInt(index) },
     }));
     const nextToken = to < all.length ? new Uint8Array(Buffer.from(String(to))) : new Uint8Array(0);
-    return toBinary(ScanResponseSchema, create(ScanResponseSchema, { entries, nextToken }));
+    // The later pages have current data all the same.
+    const view = new Uint8Array(Number(request.openSnapshot && to < all.length && !request.limitIsTotal));
+    return toBinary(ScanResponseSchema, create(ScanResponseSchema, { entries, nextToken, view }));
   }
 }

@@ -148,7 +148,7 @@ export class FakeWeb {
       const init = found && { found: true, value: found.value, version: version(found.index) };
       return answer(GetResponseSchema, create(GetResponseSchema, init));
     }
-    const { prefix, token, limit } = fromBinary(ScanRequestSchema, body);
+    const { prefix, token, limit, openSnapshot } = fromBinary(ScanRequestSchema, body);
     const keys = [...this.#data.keys()].filter((key) => key.startsWith(text(prefix)) && key > text(token)).sort();
     const page = keys.slice(0, limit);
     const entries = page.map((key) => {
@@ -156,6 +156,8 @@ export class FakeWeb {
       return { key: Buffer.from(key, 'latin1'), value, version: version(index) };
     });
     const nextToken = Buffer.from(keys.length > limit ? page.at(-1)! : '', 'latin1');
-    return answer(ScanResponseSchema, create(ScanResponseSchema, { entries, nextToken }));
+    // The later pages have current data all the same.
+    const view = new Uint8Array(Number(openSnapshot && keys.length > limit));
+    return answer(ScanResponseSchema, create(ScanResponseSchema, { entries, nextToken, view }));
   }
 }

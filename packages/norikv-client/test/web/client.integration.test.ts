@@ -79,7 +79,7 @@ test('scans many pages and reads many keys in order, with bounded concurrency', 
     found.push(new TextDecoder().decode(key));
   }
   expect(found).toEqual(keys);
-  const values = await db.getMany(['no such key', ...keys]);
+  const values = await db.getMany(['no such key', ...keys], { snapshot: false });
   expect(values.map((each) => each && new TextDecoder().decode(each.value))).toEqual([undefined, ...keys]);
   expect(web.runningMax).toBe(64);
 });

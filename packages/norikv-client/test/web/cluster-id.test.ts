@@ -106,7 +106,10 @@ describe.each([
 
   test('calls that start together share the handshake', async () => {
     const db = await connect({ endpoints: [A, B] });
-    await db.getMany(Array.from({ length: 20 }, (_, i) => `key ${i}`));
+    await db.getMany(
+      Array.from({ length: 20 }, (_, i) => `key ${i}`),
+      { snapshot: false },
+    );
     expect(web.requests).toHaveLength(20 + (release ? 4 : 2));
   });
 });

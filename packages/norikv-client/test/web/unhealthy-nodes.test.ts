@@ -346,7 +346,10 @@ describe('the queue', () => {
     web.on = silence;
     const aborter = new AbortController();
     const all = Promise.allSettled([
-      db.getMany(Array.from({ length: 64 }, () => 'a')),
+      db.getMany(
+        Array.from({ length: 64 }, () => 'a'),
+        { snapshot: false },
+      ),
       db.put('a', '1', { signal: aborter.signal }),
       db.put('a', '1', { timeoutMs: 50 }),
       db.put('a', '1'),

@@ -88,7 +88,6 @@ describe.each([
     });
     await snapshot[Symbol.asyncDispose]();
     await expect(snapshot.count()).rejects.toThrow(/is closed/);
-    await expect(db.getMany(keys, { snapshot: true } as never)).rejects.toThrow(/no option "snapshot"/);
     await expect(db.count({ snapshot: true, consistency: 'stale' })).rejects.toThrow(/never stale/);
   });
 

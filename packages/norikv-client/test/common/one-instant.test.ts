@@ -1,0 +1,262 @@
+// What `scan`, `count` and `getMany` send, and how they react to a lost snapshot, in virtual time. The conformance
+// suite checks their results on real nodes.
+import { setFlagsFromString } from 'node:v8';
+import { runInNewContext } from 'node:vm';
+import { Consistency, decodeTxnRequest, type TxnFields } from 'norikv-protocol';
+import { describe, expect, test, vi } from 'vitest';
+import { BaseClient } from '../../src/common/base-client.js';
+import { toConsistency } from '../../src/common/checks.js';
+import { unpooledRows } from '../../src/common/rows.js';
+import type { ScanRange } from '../../src/common/scan-pages.js';
+import { NoriError, type NoriErrorCode } from '../../src/index.js';
+import { ScriptedClient, utf8, VERSION } from '../support/scripted-client.js';
+
+const view = utf8('view');
+const found = { value: utf8('1'), version: VERSION, expiresAtMs: 0 };
+const covered = { start: utf8('a'), end: utf8('z') };
+const error = (code: NoriErrorCode) => new NoriError(code, `scripted ${code}`);
+const manyKeys = Array.from({ length: 1001 }, (_, at) => `k${at}`);
+
+type PageRequest = ScanRange & { token: Uint8Array; timeoutMs: number | undefined };
+
+/** Every key has the value 1, and every range has the pages `abc` and `def`. */
+const pageOf = ({ token, openSnapshot, countOnly }: PageRequest) => ({
+  entries: countOnly ? [] : [...(token.length > 0 ? 'def' : 'abc')].map((key) => ({ ...found, key: utf8(key) })),
+  count: countOnly ? 3 : 0,
+  nextToken: utf8(token.length > 0 ? '' : 'next'),
+  covered,
+  ...(openSnapshot && { view }),
+});
+const served = ({ reads, openView }: TxnFields) => ({
+  ok: true,
+  reads: reads.map(() => found),
+  writes: [],
+  view: openView && view,
+});
+
+const start = () => {
+  const runtime = new ScriptedClient();
+  const txn = vi.fn(async (fields: TxnFields, _timeoutMs: number): Promise<object> => served(fields));
+  const page = vi.fn(async (request: PageRequest): Promise<object> => pageOf(request));
+  const get = vi.fn(async (_key: unknown, _options: { consistency?: string }) => found);
+  const db: BaseClient = Reflect.construct(BaseClient, [
+    {
+      scope: runtime.scope,
+      rows: unpooledRows,
+      traceparent: () => '',
+      checkRoom: () => {},
+      sendTxn: (_key, request, _isWrite, { timeoutMs }) => txn(decodeTxnRequest(request), timeoutMs),
+      get,
+      updateHost: () => ({ get, put: async () => found }),
+      deleter: () => async () => ({ deleted: true }),
+      deleteBatchSize: 1,
+      scanSource: (range, timeoutMs) => ({
+        page: (token) => page({ ...range, token, timeoutMs }),
+        stop: () => {},
+        stopWith: () => () => {},
+      }),
+    },
+  ]);
+  const txns = () => txn.mock.calls.map(([fields]) => fields);
+  const pages = () => page.mock.calls.map(([request]) => request);
+  const closes = () => txns().filter(({ closeView }) => closeView).length;
+  /** Fails the next requests in a snapshot with these codes. */
+  const lose = (...codes: NoriErrorCode[]) => {
+    const unlessLost = <Result>(inView: unknown, result: Result) =>
+      inView && codes.length > 0 ? Promise.reject(error(codes.shift()!)) : Promise.resolve(result);
+    page.mockImplementation((request) => unlessLost(request.view, pageOf(request)));
+    txn.mockImplementation((fields) => unlessLost(fields.view && fields.reads.length, served(fields)));
+  };
+  return { db, runtime, txn, page, get, txns, pages, closes, lose };
+};
+
+const keysOf = async (scan: AsyncIterable<{ key: Uint8Array }>, into: string[] = []) => {
+  for await (const { key } of scan) into.push(new TextDecoder().decode(key));
+  return into.join('');
+};
+
+describe('the consistency level', () => {
+  test('is never 0, which a node of 0.7.0 takes for a lease', () => {
+    expect([toConsistency(undefined), toConsistency('lease')]).toEqual([Consistency.LINEARIZABLE, Consistency.LEASE]);
+  });
+
+  test.each([undefined, 'linearizable', 'lease'] as const)('%s is in every request of a call', async (consistency) => {
+    const { db, get, txns, pages } = start();
+    const options = { consistency };
+    await db.txn({ reads: ['a'] }, options);
+    await db.getMany(['a', 'b'], options);
+    await db.snapshot(options);
+    await db.transact(
+      async (tx) => tx.putJson('n', [await tx.getJson('a'), await tx.getJson('b'), await tx.count()]),
+      options,
+    );
+    await db.update('a', () => '', options);
+    expect(txns().map((sent) => sent.consistency)).toEqual(
+      new Array(6).fill(consistency === 'lease' ? 'lease' : undefined),
+    );
+    await db.count(options);
+    expect(pages().map((sent) => sent.consistency)).toEqual(new Array(4).fill(toConsistency(consistency)));
+    expect(get.mock.calls).toMatchObject([[utf8('a'), options]]);
+  });
+
+  test('cannot be stale in a transaction, an update or a snapshot', async () => {
+    const { db, get, txns, pages } = start();
+    const stale = { consistency: 'stale' } as never;
+    for (const call of [
+      () => db.txn({ reads: ['a'] }, stale),
+      () => db.transact(() => {}, stale),
+      () => db.update('a', () => '', stale),
+      () => db.snapshot(stale),
+      () => db.count({ consistency: 'stale', snapshot: true }),
+      () => db.getMany(['a', 'b'], { consistency: 'stale', snapshot: true }),
+      () => db.getMany(['a', 'b'], { maxStalenessMs: 1 }),
+    ])
+      await expect(call()).rejects.toMatchObject({ code: 'INVALID_ARGUMENT' });
+    expect([txns(), pages(), get.mock.calls]).toEqual([[], [], []]);
+  });
+});
+
+describe('a scan', () => {
+  test('opens its snapshot with the first page, and closes it with the last', async () => {
+    const { db, txns, pages } = start();
+    expect(await keysOf(db.scan({ prefix: 'p' }))).toBe('abcdef');
+    expect(pages()).toMatchObject([{ openSnapshot: true, limitIsTotal: false }, { view }]);
+    expect(txns()).toMatchObject([{ closeView: true, view }]);
+  });
+
+  test('takes one request if its limit fits in a page', async () => {
+    const { db, page, txns, pages } = start();
+    page.mockImplementation(async (request) => ({ ...pageOf(request), view: undefined }));
+    expect(await keysOf(db.scan({ limit: 3 }))).toBe('abc');
+    expect([pages(), txns()]).toMatchObject([[{ openSnapshot: true, limitIsTotal: true }], []]);
+    await expect(keysOf(db.scan({ limit: 1001 }))).rejects.toMatchObject({ code: 'INTERNAL' });
+    expect(pages()[1]).toMatchObject({ limitIsTotal: false });
+  });
+
+  test('reads current data if it is stale, has opted out, or serves page or deletePrefix', async () => {
+    const { db, txns, pages } = start();
+    await keysOf(db.scan({ snapshot: false }));
+    await db.count({ consistency: 'stale' });
+    await db.page();
+    await db.deletePrefix('p');
+    expect([pages().filter((sent) => sent.openSnapshot || sent.view), txns()]).toEqual([[], []]);
+    await db.page({ snapshot: true });
+    expect(pages().at(-1)).toMatchObject({ view });
+  });
+
+  test.each(['COMPACTED', 'UNAVAILABLE', 'DEADLINE_EXCEEDED'] as const)('names its last key after %s', async (code) => {
+    const { db, pages, closes, lose } = start();
+    lose(code);
+    const keys: string[] = [];
+    await expect(keysOf(db.scan(), keys)).rejects.toMatchObject({
+      code,
+      message: expect.stringMatching(/after key "c".*snapshot: false.*scripted/),
+      details: { lastKey: utf8('c') },
+    });
+    expect([keys.join(''), pages().map(({ timeoutMs }) => timeoutMs), closes()]).toEqual(['abc', [10_000, 10_000], 1]);
+  });
+
+  test('starts again if it has delivered nothing', async () => {
+    const { db, page, lose } = start();
+    lose('COMPACTED');
+    page.mockRejectedValueOnce(error('COMPACTED'));
+    page.mockImplementationOnce(async (request) => ({ ...pageOf(request), entries: [] }));
+    expect(await keysOf(db.scan())).toBe('abcdef');
+  });
+
+  test('closes its snapshot after a break and an abort', async () => {
+    const { db, page, closes } = start();
+    page.mockImplementation((request) => (request.view ? new Promise(() => {}) : Promise.resolve(pageOf(request))));
+    for await (const _ of db.scan()) break;
+    expect(closes()).toBe(1);
+    const controller = new AbortController();
+    const scan = db.scan({ signal: controller.signal });
+    await scan.next();
+    controller.abort();
+    expect(closes()).toBe(2);
+    await expect(scan.next()).rejects.toMatchObject({ code: 'CANCELLED' });
+    expect(closes()).toBe(2);
+  });
+
+  test('renews its snapshot for a stalled consumer, and closes it once the iterator is garbage', async () => {
+    const { db, runtime, page, txns, closes } = start();
+    page.mockImplementation(async (request) => ({ ...pageOf(request), nextToken: utf8('next') }));
+    const held = [db.scan()];
+    await held[0]!.next();
+    setFlagsFromString('--expose-gc');
+    const collect = runInNewContext('gc');
+    collect();
+    await runtime.advance(3_600_000);
+    expect([txns().length, closes()]).toEqual([240, 0]);
+    held.pop();
+    await vi.waitFor(() => {
+      collect();
+      expect(closes()).toBe(1);
+    });
+    await runtime.advance(3_600_000);
+    expect(txns()).toHaveLength(241);
+  });
+});
+
+describe('a count', () => {
+  test('starts again from zero, and gives a silent node a quarter of its timeout at first', async () => {
+    const { db, pages, closes, lose } = start();
+    lose('COMPACTED', 'UNAVAILABLE');
+    expect(await db.count()).toBe(6);
+    expect(pages().map(({ timeoutMs }) => timeoutMs)).toEqual([10_000, 2_500, 10_000, 2_500, 10_000, 10_000]);
+    expect(closes()).toBe(3);
+  });
+
+  test('fails after a whole timeout, or if every snapshot is lost', async () => {
+    const { db, lose } = start();
+    for (const codes of [new Array(2).fill('UNAVAILABLE'), new Array(9).fill('COMPACTED')]) {
+      lose(...codes);
+      await expect(db.count()).rejects.toMatchObject({
+        code: codes[0],
+        message: expect.stringContaining('snapshot: false'),
+      });
+    }
+  });
+});
+
+describe('getMany', () => {
+  test('is one transaction, or separate gets if it is stale or has opted out', async () => {
+    const { db, get, txns } = start();
+    const entry = { value: 1, version: VERSION };
+    expect(await db.getMany(['a', 'b', 'a'], { as: 'json' })).toEqual([entry, entry, entry]);
+    await db.getMany(['a', 'b'], { snapshot: false });
+    await db.getMany(['a', 'b'], { consistency: 'stale' });
+    expect(txns()).toMatchObject([{ reads: [...'aba'].map(utf8) }]);
+    expect(get).toHaveBeenCalledTimes(4);
+  });
+
+  test('takes a snapshot for values that exceed one response', async () => {
+    const { db, txn, txns } = start();
+    txn.mockImplementation(async (fields) =>
+      fields.reads.length > 1 ? Promise.reject(error('INVALID_ARGUMENT')) : served(fields),
+    );
+    expect(await db.getMany(['a', 'b'])).toHaveLength(2);
+    expect(txns().slice(1)).toMatchObject([
+      { openView: 'snapshot' },
+      { view },
+      { view },
+      { view },
+      { closeView: true },
+    ]);
+  });
+
+  test('takes a snapshot for over 1,000 keys, and starts again within its deadline', async () => {
+    const { db, runtime, txn, closes, lose } = start();
+    lose('COMPACTED', 'UNAVAILABLE');
+    expect(await db.getMany(manyKeys)).toHaveLength(1001);
+    const timeouts = txn.mock.calls.flatMap(([{ reads }, timeoutMs]) => (reads.length > 0 ? [timeoutMs] : []));
+    expect([timeouts, closes()]).toEqual([[2_500, 2_500, 10_000, 10_000], 3]);
+    txn.mockImplementation(async (fields) => {
+      if (fields.reads.length === 0) return served(fields);
+      runtime.pausedMs += 6_000;
+      throw error('COMPACTED');
+    });
+    await expect(db.getMany(manyKeys)).rejects.toMatchObject({ code: 'COMPACTED' });
+    expect(closes()).toBe(5);
+  });
+});

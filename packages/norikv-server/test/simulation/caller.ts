@@ -229,7 +229,9 @@ export class Caller {
   }
 
   /** Some requests get a short timeout, which leaves their outcome unknown, and some are not retried. */
-  async send(request: Request): Promise<Result> {
+  async send(given: Request): Promise<Result> {
+    const isUnsafe = this.#shared.profile.stopsClocks && 'consistency' in given && given.consistency === 'lease';
+    const request: Request = isUnsafe ? { ...given, consistency: 'linearizable' } : given;
     const ms = this.#rng.chance(0.2) ? this.#rng.range(500, 2000) : TIMEOUT_MS;
     const callAt = this.nowMs();
     const result = await this.#requester.send(request, { ms, noRetries: this.#rng.chance(0.2) });

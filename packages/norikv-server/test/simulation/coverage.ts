@@ -145,6 +145,8 @@ const REQUIRED = {
     ],
   },
   viewSchedules: { common: ['schedule completed'], rare: [] },
+  viewStoppedClocks: { common: ['lease outlived a pause'], rare: [] },
+  oneGroupStoppedClocks: { common: ['lease outlived a pause'], rare: [] },
   viewWorkers: {
     common: ['snapshot read'],
     rare: ['snapshot outlived a replica', 'prefix snapshot read', 'prefix snapshot without other groups'],

@@ -82,6 +82,12 @@ const LEASE_MUTANTS: readonly DirectedMutant[] = [
     raft('core/quiescence', 'if (r.areLeasesSuspended) return false;', ''),
   ),
   directed(
+    'lease-by-default',
+    leaseReads('until its lease ends'),
+    'A leader trusts its lease although the caller has not asked for that.',
+    patch('core/store/read-path', "consistency === 'lease' || this.#log.isSoleVoter(group)", 'true'),
+  ),
+  directed(
     'scan-without-a-lease',
     leaseReads('until its lease ends'),
     'A leader serves a scan without its lease.',

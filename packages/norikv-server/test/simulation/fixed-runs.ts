@@ -58,6 +58,8 @@ export const CI_RUNS = runsOf({
   crossWaits: [180003],
   viewMixed: [150001],
   viewSchedules: [150018],
+  viewStoppedClocks: [1],
+  oneGroupStoppedClocks: [2],
   oneGroup: [168001],
   largeMoveGathered: [89004],
   pacedMove: [89005],

@@ -11,6 +11,12 @@ const shared = (id: string): WorldMutant => {
 export const LEASE_MUTANTS = [
   ...['hint-ends-the-promise', 'lease-outlasts-the-promise', 'quiesced-follower-promises-nothing'].map(shared),
   mutant(
+    'lease-after-stopped-clocks',
+    'viewStoppedClocks',
+    'Default reads trust the lease of a leader whose clocks were stopped.',
+    patch('core/store/read-path', "consistency === 'lease' || this.#log.isSoleVoter(group)", 'true'),
+  ),
+  mutant(
     'hint-not-passed-on',
     'failoverTimes',
     'The server keeps the hints of its transport from Raft.',

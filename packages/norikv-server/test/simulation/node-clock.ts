@@ -9,6 +9,10 @@ export class NodeClock implements Clock {
   #isAlive = true;
   /** The callbacks that became due during a pause, by connection. Undefined while the process runs. */
   #waiting: Map<string, (() => void)[]> | undefined;
+  /** The base's monotonic time at which both clocks stopped. Undefined while they run. */
+  #stoppedAtMs: number | undefined;
+  /** How long both clocks have been stopped in all. */
+  #lostMs = 0;
 
   constructor(base: VirtualClock, wallOffsetMs: number) {
     this.#base = base;
@@ -16,16 +20,27 @@ export class NodeClock implements Clock {
   }
 
   now(): number {
-    return this.#base.now() + this.#wallOffsetMs;
+    return this.#base.now() + this.#wallOffsetMs - this.#behindMs;
   }
 
   monotonic(): number {
-    return this.#base.monotonic();
+    return this.#base.monotonic() - this.#behindMs;
+  }
+
+  get #behindMs(): number {
+    return this.#lostMs + (this.#stoppedAtMs === undefined ? 0 : this.#base.monotonic() - this.#stoppedAtMs);
   }
 
   setTimer(delayMs: number, fn: () => void, options?: { readonly unref?: boolean }): TimerHandle {
     let isCancelled = false;
-    const timer = this.#base.setTimer(delayMs, () => this.run(() => isCancelled || fn()), options);
+    const dueMs = this.monotonic() + delayMs;
+    const fire = (): void => {
+      if (isCancelled) return;
+      const leftMs = this.#lostMs > 0 ? dueMs - this.monotonic() : 0;
+      if (leftMs < 1) fn();
+      else timer = this.#base.setTimer(leftMs, () => this.run(fire), options);
+    };
+    let timer = this.#base.setTimer(delayMs, () => this.run(fire), options);
     return {
       cancel: () => {
         isCancelled = true;
@@ -57,8 +72,15 @@ export class NodeClock implements Clock {
     this.#wallOffsetMs += deltaMs;
   }
 
-  stop(): void {
+  /** @param stopsClocks as on a suspended virtual machine, neither clock counts the pause */
+  stop(stopsClocks = false): void {
     this.#waiting ??= new Map();
+    if (stopsClocks) this.#stoppedAtMs ??= this.#base.monotonic();
+  }
+
+  /** Both clocks make up for the time in which they were stopped. */
+  catchUp(): void {
+    this.#lostMs = 0;
   }
 
   /**
@@ -68,6 +90,8 @@ export class NodeClock implements Clock {
   resume(rng: Rng): void {
     const waiting = this.#waiting ?? new Map<string, (() => void)[]>();
     this.#waiting = undefined;
+    this.#lostMs = this.#behindMs;
+    this.#stoppedAtMs = undefined;
     for (const [over, fns] of rng.shuffle([...waiting])) {
       // If the process is paused again meanwhile, these stay ahead of later arrivals on their connection.
       for (const fn of fns) this.#base.nextTurn(() => this.run(fn, over));

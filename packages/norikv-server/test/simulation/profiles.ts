@@ -97,6 +97,8 @@ export interface Profile {
   readonly checksLeaders?: boolean;
   /** The conditions and the oracle of leases.ts apply. */
   readonly stressesLeases?: boolean;
+  /** No caller asks for `lease`, because the fault `clocksStopped` breaks its assumption. */
+  readonly stopsClocks?: boolean;
   /** Months pass, with the workloads and faults of ageing.ts. Needs `hasTransactions`. */
   readonly ages?: boolean;
   /**
@@ -588,6 +590,12 @@ const VIEWS = {
     groups: 3,
     callers: { write: ['sdk'] },
   },
+  viewStoppedClocks: {
+    ...withViews({ ...SLOW_TXNS, faults: [['clocksStopped']], restMs: 1500 }),
+    nodes: [3, 3, 5],
+    groups: 3,
+    stopsClocks: true,
+  },
   viewSteps: withViews(
     { ...TXNS, faults: [] },
     ['stepInterrupted', 'decisionsDelayed', 'stepsDelayed'],
@@ -616,6 +624,7 @@ const inOneGroup = (profile: Profile): Profile => ({ ...profile, groups: 1 });
 const ONE_GROUP = {
   oneGroupUpgrade: inOneGroup(VIEWS.viewUpgrade),
   oneGroup: inOneGroup(VIEWS.viewMixed),
+  oneGroupStoppedClocks: inOneGroup(VIEWS.viewStoppedClocks),
   oneGroupSteps: inOneGroup(VIEWS.viewSteps),
   oneGroupMoves: inOneGroup(VIEWS.viewMoves),
   oneGroupRepairs: inOneGroup(VIEWS.viewRepairs),

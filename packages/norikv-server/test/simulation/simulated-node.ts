@@ -606,6 +606,13 @@ export class SimulatedNode {
     this.#current?.clock.stop();
   }
 
+  /** Pauses the process with its clocks. Returns the function that corrects them after it has resumed. */
+  stopClocks(): () => void {
+    const clock = this.#current?.clock;
+    clock?.stop(true);
+    return () => clock?.catchUp();
+  }
+
   resume(): void {
     this.#current?.clock.resume(this.#rng);
   }

@@ -39,13 +39,13 @@ const PARTIAL_VIEW_MUTANTS: readonly DirectedMutant[] = [
     'recheck-ignores-locks',
     partial('decided, but not resolved'),
     'A recheck ignores prepared writes.',
-    patch(PARTIAL, 'readSet.ranges, PLACEHOLDER_ATTEMPT', 'readSet.ranges, undefined'),
+    patch(PARTIAL, 'ranges, PLACEHOLDER_ATTEMPT', 'ranges, undefined'),
   ),
   directed(
     'scan-recorded-afterwards',
     partial('a scan in flight'),
     'A scan enters the read set only with its page.',
-    patch(PARTIAL, 'this.#record(readSet, ranges);\n    const narrow', 'const narrow'),
+    patch(PARTIAL, 'this.#record(readSet, ranges, consistency);\n    const narrow', 'const narrow'),
   ),
   directed(
     'extensions-overlap',
@@ -209,8 +209,8 @@ export const TXN_VIEW_MUTANTS: readonly DirectedMutant[] = [
     'A write is dated by its version, and not by when it was applied.',
     patch(
       BASELINES,
-      '++this.#serial;',
-      '++this.#serial; (this.indexes ??= [])[serial] = groups.map((each) => store.position(each)?.index);',
+      '= ++this.#serial;',
+      '= ++this.#serial; (this.indexes ??= [])[serial] = groups.map((each) => store.position(each)?.index);',
     ),
     patch(
       DETECTOR,
@@ -290,6 +290,28 @@ export const TXN_VIEW_MUTANTS: readonly DirectedMutant[] = [
     views('does not read its unresolved part'),
     'A deposed leader returns the write of a committed part.',
     patch('core/transact/txn-views', 'await this.#baselines.confirm(group);', ';'),
+  ),
+  directed(
+    'confirmed-by-an-earlier-barrier',
+    partial('confirms no run that was opened after'),
+    'A barrier confirms the baselines that were issued while it ran.',
+    patch(BASELINES, 'Math.max(serial, this.#confirmedUpTo', 'Math.max(this.#serial, this.#confirmedUpTo'),
+  ),
+  directed(
+    'confirmed-before-a-further-baseline',
+    partial('one barrier per group'),
+    'After a recheck, reads still rely on a barrier that began before the new baseline.',
+    patch(
+      PARTIAL,
+      'readSet.instant = this.#deps.baselines.nextSerial();\n    const { baselines,',
+      'const { baselines,',
+    ),
+  ),
+  directed(
+    'rejected-by-a-deposed-leader',
+    views('does not reject a contended commit'),
+    'A check fails against the state of a deposed leader.',
+    patch(VIEWS, 'await this.#confirmedFailureOf(request.txn)', 'this.#current.failureOf(checks)'),
   ),
   directed(
     'no-lease',

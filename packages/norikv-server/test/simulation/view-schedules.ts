@@ -17,6 +17,8 @@ const DELAY_MS = 120;
 const BEYOND_FREEZE_MS = 350;
 const MIRROR_SCANS = 16;
 
+const unlessNodeError = (error: unknown) => error instanceof NodeError || Promise.reject(error);
+
 /** A history of three keys in ascending groups. With spread leaders, each has another leader. */
 class Stage {
   readonly sim: Simulation;
@@ -35,9 +37,11 @@ class Stage {
       for (let i = 0; ; i++) if (groupOf(sim, `${prefix}${group}.${i}.`) === group) return `${prefix}${group}.${i}.`;
     };
     this.history = this.#histories.fresh((prefix) =>
-      dataGroups(sim)
-        .slice(0, 3)
-        .map((group) => (isTagged ? historyKeyIn(sim, group, prefix) : untaggedKeyIn(group, prefix))),
+      [0, 1, 2].map((at) => {
+        const group = dataGroups(sim)[at % sim.groups]!;
+        const own = at < sim.groups ? prefix : `${prefix}${at}`;
+        return isTagged ? historyKeyIn(sim, group, own) : untaggedKeyIn(group, own);
+      }),
     );
   }
 
@@ -121,8 +125,44 @@ class Stage {
     };
     const reader = new ViewReader({ get }, this.history, this.#histories.now);
     const callAt = this.#histories.now();
-    await reader.get(key).catch((error) => error instanceof NodeError || Promise.reject(error));
+    await reader.get(key).catch(unlessNodeError);
     this.sim.transactions!.views!.addSnapshot(this.#caller, this.history, reader, callAt);
+  }
+
+  /** Reads all keys in a first page at one instant, on one particular node. That may fail. */
+  async scanOn(node: SimulatedNode, countOnly: boolean): Promise<void> {
+    const page = ({ prefix }) =>
+      node.forwarder!.scan({
+        ...{ prefix: Buffer.from(prefix), consistency: 'linearizable', maxStalenessMs: 0, limit: 0, reverse: false },
+        ...{ token: new Uint8Array(0), deadlineMs: this.sim.clock.monotonic() + 1000, openSnapshot: true, countOnly },
+      });
+    const view = {
+      count: async (range) => (await page(range)).count,
+      async *scan(range) {
+        yield* (await page(range)).entries;
+      },
+    };
+    const reader = new ViewReader(view, this.history, this.#histories.now);
+    const callAt = this.#histories.now();
+    await (countOnly ? reader.count() : reader.scan()).catch(unlessNodeError);
+    this.sim.transactions!.views!.addSnapshot(this.#caller, this.history, reader, callAt);
+  }
+
+  /** Sends every kind of default read to one node. */
+  readEverythingOn(node: SimulatedNode): Promise<unknown> {
+    const { keys, prefix } = this.history;
+    return Promise.all([
+      ...keys.flatMap((key) => [
+        this.sendTo(node, { kind: 'get', key, consistency: 'linearizable' }),
+        this.sendTo(node, { kind: 'txn', key, txn: { reads: [key] } }),
+        this.#histories.scan(this.#callerAt(node, key), this.rng, { ...this.history, prefix: key, keys: [key] }),
+        this.readOn(node, 'snapshot', key),
+        this.readOn(node, 'transaction', key),
+      ]),
+      this.sendTo(node, { kind: 'txn', key: prefix, txn: { reads: keys } }),
+      this.scanOn(node, false),
+      this.scanOn(node, true),
+    ]);
   }
 
   /** Returns the successor. */
@@ -377,4 +417,26 @@ const callsDelayed = async (sim: Simulation, rng: Rng): Promise<void> => {
   for (const node of sim.nodes) node.callDelayMs = undefined;
 };
 
-export const VIEW_FAULTS = { viewsScheduled, callsDelayed };
+/** A leader resumes with the clocks of before its pause, so its lease seems valid although it has been replaced. */
+const clocksStopped = async (sim: Simulation, rng: Rng): Promise<void> => {
+  const stage = new Stage(sim, rng, sim.callers.find(({ kind }) => kind === 'sdk')!, rng.chance(0.5));
+  const { keys } = stage.history;
+  await stage.txn({ writes: keys.slice(1).map((key) => stage.value(key)) });
+  await Promise.all(keys.map((key) => stage.get(key)));
+  const node = stage.leaderOf(rng.pick(keys));
+  const pauseMs = rng.range(1500, 3000);
+  sim.log(`${node.nodeId} is paused with its clocks, and receives reads when it resumes`);
+  const correctClocks = node.stopClocks();
+  await sim.pause(pauseMs);
+  const write = stage.txn({ writes: keys.map((key) => stage.value(key)) });
+  sim.background(write);
+  await Promise.race([write, sim.pause(3000)]);
+  for (const { nodeId } of sim.nodes) sim.wires.hold(nodeId, node.nodeId, rng.pick([5, BEYOND_FREEZE_MS]));
+  node.resume();
+  sim.background(stage.readEverythingOn(node));
+  if (keys.some((key) => node.parts!.opened.log.leases()(groupOf(sim, key)))) sim.count('lease outlived a pause');
+  await sim.pause(BEYOND_FREEZE_MS);
+  correctClocks();
+};
+
+export const VIEW_FAULTS = { viewsScheduled, callsDelayed, clocksStopped };

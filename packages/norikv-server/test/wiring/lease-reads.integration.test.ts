@@ -1,8 +1,8 @@
-// Each kind of read that may use the leader's lease (docs/rules.md, 1), on real nodes in virtual time.
+// Which reads use the leader's lease (docs/rules.md, 1), on real nodes in virtual time.
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { asGroupId } from '../../src/domain/cluster/groups.js';
-import { get, scanAll } from '../core/fixture.js';
-import { transact, valuesOf } from '../core/txns.js';
+import { get, scanAll, scanQuery, utf8 } from '../core/fixture.js';
+import { check, putOf, requestOf, transact, txnOf, valuesOf } from '../core/txns.js';
 import { VirtualCluster } from './virtual-cluster.js';
 import { syncedWatcher, Watcher } from './watcher.js';
 
@@ -18,27 +18,49 @@ const start = async () => {
   return { cluster, leads, leader: IDS.find(leads) };
 };
 
-test('a leader that is cut off serves reads only until its lease ends (rule 15)', async () => {
+test('a leader that is cut off serves only lease reads, and only until its lease ends (rule 1, rule 15)', async () => {
   const { cluster, leader, leads } = await start();
   const { service } = cluster.nodes[leader];
   await syncedWatcher(cluster, leader, { keys: ['k'] });
   await cluster.clock.advanceAsync(500);
-  const served = async () => {
+  const served = async (consistency) => {
     const kinds: string[] = [];
-    const reads = { get: get(service, 'k'), scan: scanAll(service), txn: transact(service, { reads: ['k'] }) };
+    const level = consistency ?? 'linearizable';
+    const send = (fields) =>
+      service.txn(requestOf({}, { txn: { ...txnOf({ reads: ['k'] }), consistency, ...fields } }));
+    const { view } = await send({ reads: [], openView: 'transaction' });
+    const claim = {
+      ...txnOf({ checks: [check('k', 'absent')], writes: [putOf('k', '', 1000)] }),
+      lock: { waiter: new Uint8Array(0), ticket: 0, waitMs: 0, leave: false },
+    };
+    const reads = {
+      get: get(service, 'k', level),
+      scan: scanAll(service, { consistency: level }),
+      txn: send({}),
+      transact: send({ view }),
+      validation: service.scan(scanQuery({ view, consistency: level })),
+      ...(consistency === undefined && {
+        lock: send(claim),
+        snapshot: send({ openView: 'snapshot' }),
+        taggedSnapshot: send({ reads: [], openView: 'snapshot', snapshotPrefix: utf8('{k}') }),
+        firstPage: service.scan(scanQuery({ openSnapshot: true, consistency: level })),
+      }),
+    };
     for (const [kind, read] of Object.entries(reads)) read.then(() => kinds.push(kind)).catch(() => {});
     const watcher = new Watcher(cluster, leader, { keys: ['k'] });
     await cluster.clock.advanceAsync(30);
     return [...kinds.sort(), ...(watcher.isSynced ? ['watch'] : [])];
   };
+  expect(await served(undefined)).toHaveLength(10);
 
   cluster.partition(
     leader,
     IDS.filter((id) => id !== leader),
   );
-  expect(await served()).toEqual(['get', 'scan', 'txn', 'watch']);
-  await cluster.clock.advanceAsync(870);
-  expect([await served(), leads(leader)]).toEqual([[], true]);
+  expect(await served('lease')).toEqual(['get', 'scan', 'transact', 'txn', 'validation']);
+  expect(await served(undefined)).toEqual([]);
+  await cluster.clock.advanceAsync(800);
+  expect([await served('lease'), leads(leader)]).toEqual([[], true]);
 });
 
 test('a new leader serves no read before it has applied the acknowledged writes (rule 1)', async () => {

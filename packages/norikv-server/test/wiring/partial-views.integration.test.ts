@@ -7,7 +7,7 @@ import { PartialViews } from '../../src/core/transact/partial-views.js';
 import { Participant } from '../../src/core/txn/participant.js';
 import { PEER_METHOD } from '../../src/ports/peer-calls.js';
 import { scanQuery, utf8 } from '../core/fixture.js';
-import { putOf, txnOf, valuesOf } from '../core/txns.js';
+import { putOf, requestOf, txnOf, valuesOf } from '../core/txns.js';
 import { hold } from './held-call.js';
 import { TransactCluster } from './transact-cluster.js';
 
@@ -182,6 +182,36 @@ describe('three leaders', () => {
     const request = { baseline: baselines[0], ranges: [{ start: utf8(a), end: utf8(`${a}z`), groups: [1] }] };
     const validation = await settle(nodeOf(a).parts.txnViews.calls.validate({ ...request, timeoutMs: 1_000 }));
     expect([baselines.length, validation.conflict?.cause]).toEqual([1, 'unknown']);
+  });
+
+  test('a run takes one barrier per group, and another after each further baseline (rule 21)', async () => {
+    const [atA, atB] = [a, b].map((key) => vi.spyOn(nodeOf(key).parts.opened.store.reads, 'barrier').mock.calls);
+    const view = await open(a);
+    await get(view, `${a}2`);
+    expect(atA).toHaveLength(1);
+    await get(view, b);
+    await get(view, `${b}2`);
+    // The second barrier of the first leader is that of the recheck.
+    expect([atA.length, atB.length]).toEqual([2, 1]);
+    await get(view, `${a}3`);
+    await get(view, `${a}4`);
+    await open(a);
+    expect(atA).toHaveLength(4);
+  });
+
+  test('a barrier confirms no run that was opened after its start (rule 21)', async () => {
+    const { reads } = nodeOf(a).parts.opened.store;
+    const release = hold(reads, 'barrier', 'after');
+    const first = send({ openView: 'transaction', reads: [a] });
+    await cluster.clock.advanceAsync(20);
+    const { view } = await cluster.settle(
+      nodeOf(a).service.txn(requestOf({}, { txn: { ...txnOf({}), openView: 'transaction', scanPrefix: utf8(a) } })),
+    );
+    release();
+    await cluster.settle(first);
+    const barriers = vi.spyOn(reads, 'barrier');
+    await get(view, a);
+    expect(barriers).toHaveBeenCalledOnce();
   });
 
   test('a far node costs the transactions of the others nothing', async () => {

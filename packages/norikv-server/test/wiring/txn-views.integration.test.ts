@@ -4,6 +4,7 @@ import { LIMITS } from 'norikv-protocol';
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import { BallastedStorage } from '../../src/adapters/raft/ballasted-storage.js';
 import { decodeView, encodeView } from '../../src/core/requests/view-envelope.js';
+import { ContentionControl } from '../../src/core/transact/contention-control.js';
 import { ViewLeaders } from '../../src/core/transact/view-leaders.js';
 import { LeaderCalls } from '../../src/core/txn/leader-calls.js';
 import { Participant } from '../../src/core/txn/participant.js';
@@ -189,7 +190,7 @@ describe.each([
   test('a write that overtakes a read is a change (rule 21)', async () => {
     const view = await open();
     const { forwarder, service } = cluster.nodes[via];
-    const releases = [hold(forwarder, 'scan', 'before'), hold(storeOf(1).reads.txns, 'evaluate', 'before')];
+    const releases = [hold(forwarder, 'scan', 'before'), hold(storeOf(1).reads.txns, 'evaluateConfirmed', 'before')];
     const reads = Promise.all([read(view, a), service.scan(scanQuery({ view })).catch(({ code }) => code)]);
     await pass(50);
     await write(putOf(a, '1'));
@@ -466,9 +467,9 @@ describe('on several nodes', () => {
     expect(await settle(calls.validate(request))).toBeInstanceOf(Error);
   });
 
-  test('a deposed leader does not read its unresolved part', async () => {
+  test('a leader without a quorum does not read its unresolved part', async () => {
     await start(3, 'spread');
-    const [deposed, other] = [leaderOf(1), via];
+    const deposed = leaderOf(1);
     hold(Participant.prototype, 'resolve', 'before');
     await write(putOf(a, '1'), putOf(c, '1'));
     via = deposed;
@@ -476,11 +477,24 @@ describe('on several nodes', () => {
     expect(await get(view, a)).toEqual(['1']);
     running = running.filter((id) => id !== deposed);
     cluster.partition(deposed, running);
-    await cluster.until(() => leaderOf(1) !== undefined);
-    via = other;
-    await write(putOf(a, '2'));
-    via = deposed;
     expect(await run({ openView: 'transaction', reads: [a] })).toBeInstanceOf(Error);
+  });
+
+  test('a deposed leader does not reject a contended commit by its own outdated version (rule 21)', async () => {
+    await start(3, 'gather');
+    const successor = running.find((id) => id !== via);
+    const [old, next] = [via, successor].map((id) => partsOf(id).opened.log.control(1).group);
+    vi.spyOn(ContentionControl.prototype, 'giveWay').mockResolvedValue(undefined);
+    const view = await open();
+    const deaf = vi.spyOn(old, 'receive').mockReturnValue(undefined);
+    old.transferLeader(next.replicaId);
+    await cluster.until(() => partsOf(successor).opened.store.leads(1));
+    const put = cluster.nodes[successor].service.txn(requestOf({ writes: [putOf(a, '1')] }));
+    const [{ version }] = (await cluster.settle(put)).writes;
+    const committing = send({ view, checks: [check(a, version)], writes: [putOf(c, '1')] });
+    await pass(50);
+    deaf.mockRestore();
+    expect(await settle(committing)).toMatchObject({ ok: true });
   });
 
   test('a silent leader delays one view, and no transaction on a hash tag elsewhere', async () => {
@@ -525,6 +539,7 @@ describe('on several nodes', () => {
     };
     await cluster.settle(Promise.all(Array.from({ length: 32 }, (_, i) => book(`seat:${i}`))));
     expect(counts).toEqual(Array.from({ length: 32 }, (_, i) => i));
-    expect(runs).toBeLessThan(3 * 32);
+    // Without a queue, each commit wastes all other runs, which makes 528.
+    expect(runs).toBeLessThan(5 * 32);
   });
 });

@@ -88,7 +88,7 @@ export class Baselines {
   readonly #replacedAfter = new Map<GroupId, number>();
   /** By group: the committed parts that await their resolve, each with the last serial number before the commit. */
   readonly #committed = new Map<GroupId, Map<PreparedPart, number>>();
-  /** By group: the serial number of the last baseline before the start of a read barrier that has passed. */
+  /** By group: the last serial number before the start of a read barrier that has passed. */
   readonly #confirmedUpTo = new Map<GroupId, number>();
   #backdated = new Map<string, Backdated>();
   #olderBackdated = new Map<string, Backdated>();
@@ -137,15 +137,20 @@ export class Baselines {
     return samples?.findLast((sample) => sample.serial <= serial)?.timesMs;
   }
 
+  /** A serial number for the present moment, without a baseline. */
+  nextSerial(): number {
+    return ++this.#serial;
+  }
+
   /**
-   * Whether a read barrier of the group has begun after the baseline, and passed. The applied state then has every write
-   * that preceded the baseline. So a key that is unchanged in it has its value of that moment, whoever leads by now.
+   * Whether a read barrier of the group has begun after this serial number, and passed. The applied state then has
+   * every write up to that moment. So a key that is unchanged in it had that value then, whoever leads by now.
    */
-  isConfirmed(group: GroupId, { serial }: Baseline): boolean {
+  isConfirmed(group: GroupId, serial: number): boolean {
     return serial <= (this.#confirmedUpTo.get(group) ?? 0);
   }
 
-  /** Passes a read barrier, which confirms all baselines so far. @throws NodeError */
+  /** Passes a read barrier, which confirms all serial numbers so far. @throws NodeError */
   async confirm(group: GroupId): Promise<void> {
     const serial = this.#serial;
     await this.#deps.store.reads.barrier(group);

@@ -4,6 +4,7 @@ import { LIMITS } from 'norikv-protocol';
 import { groupIdAt } from '../../domain/cluster/groups.js';
 import type { MemberId } from '../../domain/cluster/hosts.js';
 import { keyText } from '../../domain/codec/byte-text.js';
+import type { ReadConsistency } from '../../domain/kv/read.js';
 import type { KeyRange } from '../../domain/kv/scan-range.js';
 import { limitsOf, type MemoryLimited } from '../../domain/memory-limits.js';
 import type { AttemptId } from '../../domain/txn/step.js';
@@ -43,6 +44,10 @@ interface ReadSet {
   bytes: number;
   /** The opening member knows this read set, and so will include it in a recheck. */
   isRegistered: boolean;
+  /** See {@link RegisteredRead.instant}. */
+  instant: number;
+  /** Every read here has asked for `lease`, so the rechecks trust leases too. */
+  trustsLease: boolean;
 
   // Only the opening member uses the remaining fields.
 
@@ -57,6 +62,11 @@ interface ReadSet {
 /** A read that may begin. */
 export interface RegisteredRead {
   readonly baselines: readonly Baseline[];
+  /**
+   * A serial number of this member that is no older than the view's last baseline, so that one read barrier after it
+   * serves all reads of a group. Undefined: each read needs its own.
+   */
+  readonly instant?: number | undefined;
   /** A scan is first recorded with its whole range. This shrinks the recorded range to what the page has covered. */
   readonly narrow?: (covered: KeyRange) => void;
 }
@@ -141,12 +151,18 @@ export class PartialViews {
   }
 
   /** Returns the ID of a view that this member has just opened. */
-  open(baselines: readonly Baseline[], ranges: readonly KeyRange[], cached: CachedBaselines): Uint8Array {
+  open(
+    baselines: readonly Baseline[],
+    ranges: readonly KeyRange[],
+    cached: CachedBaselines,
+    consistency?: ReadConsistency,
+  ): Uint8Array {
     const id = this.#deps.randomBytes(ID_BYTES);
     // The opening member's read set has the ID of the view.
     const readSet = this.#create(id, id, baselines, cached);
     readSet.isRegistered = true;
-    this.#record(readSet, ranges);
+    readSet.instant = baselines[0]!.serial;
+    this.#record(readSet, ranges, consistency);
     return id;
   }
 
@@ -155,6 +171,7 @@ export class PartialViews {
     { id, baselines }: Required<TxnView>,
     ranges: readonly KeyRange[],
     deadlineMs: number,
+    consistency?: ReadConsistency,
   ): Promise<RegisteredRead | undefined> {
     const { member, leaders, randomBytes } = this.#deps;
     const openingMember = openingMemberOf({ baselines });
@@ -174,14 +191,15 @@ export class PartialViews {
       if (extended === undefined) return undefined;
       globalThis.NORI_CHECKS && mustAgree(readSet.baselines, extended);
       readSet.isRegistered = true;
+      readSet.instant = this.#deps.baselines.nextSerial();
       if (extended.length > readSet.baselines.length) readSet.baselines = extended;
     }
     globalThis.NORI_CHECKS && mustHold('a read begins only in a registered read set', readSet.isRegistered);
     const recorded = readSet;
     const at = readSet.ranges?.length ?? 0;
-    this.#record(readSet, ranges);
+    this.#record(readSet, ranges, consistency);
     const narrow = (covered: KeyRange): void => void recorded.ranges?.splice(at, 1, copyOf(covered));
-    return { baselines: readSet.baselines, narrow };
+    return { baselines: readSet.baselines, instant: readSet.instant, narrow };
   }
 
   /** The baselines for a commit's ranges. One that is missing makes the commit conflict. */
@@ -221,7 +239,11 @@ export class PartialViews {
     const readSet = this.#readSets.get(keyText(view));
     if (readSet?.ranges === undefined || keyText(readSet.id) !== keyText(id)) return false;
     const deadlineMs = clock.monotonic() + timeoutMs;
-    const conflict = await leaders.validate(readSet.baselines, readSet.ranges, PLACEHOLDER_ATTEMPT, deadlineMs);
+    // The reads that begin from now on are not rechecked, and must hold until the new baseline.
+    readSet.instant = this.#deps.baselines.nextSerial();
+    const { baselines, ranges, trustsLease } = readSet;
+    const consistency = trustsLease ? 'lease' : 'linearizable';
+    const conflict = await leaders.validate(baselines, ranges, PLACEHOLDER_ATTEMPT, deadlineMs, consistency);
     return conflict === undefined;
   }
 
@@ -305,6 +327,8 @@ export class PartialViews {
       ranges: [],
       bytes: READ_SET_BYTES,
       isRegistered: false,
+      instant: Number.POSITIVE_INFINITY,
+      trustsLease: true,
       readers: undefined,
       cached,
       extension: undefined,
@@ -315,7 +339,8 @@ export class PartialViews {
     return readSet;
   }
 
-  #record(readSet: ReadSet, ranges: readonly KeyRange[]): void {
+  #record(readSet: ReadSet, ranges: readonly KeyRange[], consistency: ReadConsistency | undefined): void {
+    readSet.trustsLease &&= consistency === 'lease';
     if (readSet.ranges === undefined) return;
     const bytes = ranges.reduce((sum, { start, end }) => sum + RANGE_BYTES + start.length + end.length, 0);
     if (readSet.bytes + bytes > READ_SET_BYTES_MAX) {

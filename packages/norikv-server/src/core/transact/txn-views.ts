@@ -11,7 +11,7 @@ import type { View } from '../../domain/kv/view.js';
 import type { MemoryLimited } from '../../domain/memory-limits.js';
 import { asNodeError, NodeError } from '../../domain/node-error.js';
 import { mergeResults, type SplitTxn, splitTxn, type TxnPart } from '../../domain/txn/parts.js';
-import type { Baseline, TxnView } from '../../domain/txn/view.js';
+import type { TxnView } from '../../domain/txn/view.js';
 import type { ContendedKey } from '../../ports/contention.js';
 import type { KvOperations, ScanPage, ScanQuery, TxnRequest } from '../../ports/kv.js';
 import type { ConflictCause, TxnViewCodec, ViewCalls } from '../../ports/view-calls.js';
@@ -168,12 +168,12 @@ export class TxnViews implements TransactionViews {
           'a view has one baseline per member',
           new Set(baselines.map(({ member }) => member)).size > remote.length,
         );
-      const result = await this.#get(baselines, request);
+      const result = await this.#get({ baselines, instant: baselines[0]!.serial }, request);
       if (typeof result !== 'string') {
-        const view: TxnView =
-          groups === undefined || this.#leaders.areComplete(baselines)
-            ? { baselines, place }
-            : { baselines, id: this.#partial.open(baselines, txn.reads.map(rangeOfKey), cachedBaselines), place };
+        const openPartial = (): Uint8Array =>
+          this.#partial.open(baselines, txn.reads.map(rangeOfKey), cachedBaselines, txn.consistency);
+        const isComplete = groups === undefined || this.#leaders.areComplete(baselines);
+        const view: TxnView = isComplete ? { baselines, place } : { baselines, id: openPartial(), place };
         return { ...result, view: this.#deps.codec.encode(view) };
       }
       if (reopens === REOPENS_MAX || request.cancelled) {
@@ -184,10 +184,13 @@ export class TxnViews implements TransactionViews {
 
   async read({ state }: View, request: TxnRequest): Promise<TxnSuccess> {
     const view = this.#deps.codec.decode(state);
-    const { reads } = request.txn;
+    const { reads, consistency } = request.txn;
+    const { deadlineMs } = request;
     const get = async (): Promise<TxnSuccess | ConflictCause> =>
       this.#get(
-        (isPartial(view) ? await this.#registerRead(view, reads.map(rangeOfKey), request) : view).baselines,
+        isPartial(view)
+          ? await this.#registerRead(view, reads.map(rangeOfKey), { deadlineMs, consistency })
+          : this.#readOfComplete(view),
         request,
       );
     const result = await (view.place.permit > 0 ? this.#inFlight.after(reads, IN_FLIGHT_WAIT_MS, get) : get());
@@ -202,11 +205,10 @@ export class TxnViews implements TransactionViews {
     // that group.
     const prefix = taggedPrefixOf(range);
     const query = prefix !== undefined && prefix.length > given.prefix.length ? { ...given, prefix } : given;
-    const { baselines, narrow }: RegisteredRead = isPartial(view)
-      ? await this.#registerRead(view, [range], query)
-      : view;
+    const read = isPartial(view) ? await this.#registerRead(view, [range], query) : this.#readOfComplete(view);
+    const { baselines, narrow } = read;
     if (query.withExpiry && !query.keysOnly && !query.countOnly && isOneKey(range)) {
-      return this.#getAsPage({ ...view, baselines }, range.start, query);
+      return this.#getAsPage(view, read, range.start, query);
     }
     const page = await this.#deps.forwarder.scan(query);
     const covered = coveredRange(query, page.nextToken);
@@ -259,17 +261,24 @@ export class TxnViews implements TransactionViews {
   async #registerRead(
     view: Required<TxnView>,
     ranges: readonly KeyRange[],
-    { deadlineMs }: { readonly deadlineMs: number },
+    { deadlineMs, consistency }: { readonly deadlineMs: number; readonly consistency: ReadConsistency | undefined },
   ): Promise<RegisteredRead> {
-    const read = await this.#partial.registerRead(view, ranges, deadlineMs);
+    const read = await this.#partial.registerRead(view, ranges, deadlineMs, consistency);
     if (read === undefined) throw this.#readConflict(view, 'outdated');
     return read;
   }
 
+  /** The opening member has taken its own baseline last, and a complete view gets no further one. */
+  #readOfComplete({ baselines }: TxnView): RegisteredRead {
+    const { member, serial } = baselines[0]!;
+    return { baselines, instant: member === this.#deps.peers.nodeId ? serial : undefined };
+  }
+
   /** The SDKs read an expiry by a scan of one key, which should need only that key's leader. */
-  async #getAsPage(view: TxnView, key: Uint8Array, { deadlineMs, consistency }: ScanQuery): Promise<ScanPage> {
+  async #getAsPage(view: TxnView, registered: RegisteredRead, key: Uint8Array, query: ScanQuery): Promise<ScanPage> {
+    const { deadlineMs, consistency } = query;
     const part = { group: this.#deps.router.groupOf(key), txn: { checks: [], reads: [key], writes: [] } };
-    const verdict = await this.#getPart(view.baselines, part, consistency, { deadlineMs, trace: undefined });
+    const verdict = await this.#getPart(registered, part, consistency, { deadlineMs, trace: undefined });
     if (typeof verdict === 'string') throw this.#readConflict(view, verdict, key);
     const [read] = this.#resultOf(part.txn, verdict).reads;
     return { entries: read ? [{ key, ...read }] : [], nextToken: NO_VALUE };
@@ -323,9 +332,9 @@ export class TxnViews implements TransactionViews {
     return splitTxn(txn, (key) => this.#deps.router.groupOf(key));
   }
 
-  async #get(baselines: readonly Baseline[], request: TxnRequest): Promise<TxnSuccess | ConflictCause> {
+  async #get(registered: RegisteredRead, request: TxnRequest): Promise<TxnSuccess | ConflictCause> {
     const { parts, layout } = this.#partsOf(request);
-    const gets = parts.map((part) => this.#getPart(baselines, part, request.txn.consistency, request));
+    const gets = parts.map((part) => this.#getPart(registered, part, request.txn.consistency, request));
     const verdicts = gets.length === 1 ? [await gets[0]!] : await Promise.all(gets);
     const cause = verdicts.find((verdict) => typeof verdict === 'string');
     if (cause !== undefined) return cause;
@@ -344,7 +353,7 @@ export class TxnViews implements TransactionViews {
 
   /** Gets keys of one group, and then validates them. A string is the cause of a conflict. */
   async #getPart(
-    baselines: readonly Baseline[],
+    { baselines, instant }: RegisteredRead,
     { group, txn }: TxnPart,
     consistency: ReadConsistency | undefined,
     { deadlineMs, trace, holder }: Pick<TxnRequest, 'deadlineMs' | 'trace' | 'holder'>,
@@ -354,8 +363,7 @@ export class TxnViews implements TransactionViews {
     let verdict: TxnVerdict | undefined;
     try {
       if (store.log.mayLead(group)) {
-        // A view's only baseline is the instant of its run, so one barrier after it serves all reads of the group.
-        const isConfirmed = own !== undefined && baselines.length === 1 && this.#baselines.isConfirmed(group, own);
+        const isConfirmed = instant !== undefined && this.#baselines.isConfirmed(group, instant);
         if (!isConfirmed && !store.reads.withoutBarrier(consistency)(group)) await this.#baselines.confirm(group);
         const locked = own && txn.reads.length === 1 ? this.#current.readLocked(group, txn.reads[0]!, own) : undefined;
         if (locked !== undefined) return { ok: true, reads: [locked], writes: [] };

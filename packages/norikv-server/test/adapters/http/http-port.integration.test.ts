@@ -199,7 +199,7 @@ describe('keys over HTTP', () => {
   test('take a consistency', async () => {
     for (const consistency of ['lease', 'linearizable', 'stale_ok']) await call(`/kv/a?consistency=${consistency}`);
     await call('/kv/a');
-    expect(server.node.consistencies).toEqual(['lease', 'linearizable', 'stale_ok', 'lease']);
+    expect(server.node.consistencies).toEqual(['lease', 'linearizable', 'stale_ok', 'linearizable']);
     await call('/kv/a?consistency=stale_ok&max_staleness_ms=500');
     expect(server.node.maxStalenessesMs).toEqual([500]);
   });

@@ -1,7 +1,7 @@
 // Cuts of real stores and Raft logs. The tests control how the steps travel between the nodes.
 
 import { Rng } from 'nori-testkit';
-import { afterEach, beforeEach, expect, test } from 'vitest';
+import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { CutCoordinator, type CutCoordinatorDependencies } from '../../../src/core/cut/cut-coordinator.js';
 import { CutParticipant, PAUSE_MS_MAX } from '../../../src/core/cut/cut-participant.js';
 import { CutReports } from '../../../src/core/cut/cut-reports.js';
@@ -290,6 +290,7 @@ test('closing ends the pauses and the retries', async () => {
 test('closing ends the wait for a commit', async () => {
   await cluster.pass(300);
   for (const other of ['b', 'c']) cluster.network.disconnect('a', other);
+  vi.spyOn(cluster.node('a').log, 'readBarrier').mockResolvedValue();
   cluster.put(A, VALUE);
   await cluster.pass(1);
   const participant = participants.get('a')!;

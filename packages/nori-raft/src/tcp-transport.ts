@@ -9,6 +9,7 @@ import type { Lane, NodeId, PeerReceiver, PeerTransport } from './multi/ports.js
 import { ConnectionRenewer } from './tcp/connection-renewer.js';
 import { CrashDetector } from './tcp/crash-detector.js';
 import { checkExposure, TLS_NAMES } from './tcp/exposure.js';
+import { RESPONSE_BYTES_MAX } from './tcp/frame-stream.js';
 import { IncomingConnection } from './tcp/incoming-connection.js';
 import { type PeerCertificates, resolveTcpOptions, type TcpTransportOptions } from './tcp/options.js';
 import { OutgoingLink } from './tcp/outgoing-link.js';
@@ -42,7 +43,8 @@ interface Peer {
  *
  * Each node dials two connections to each peer, one per lane, and sends only on those. It receives on the connections
  * that its peers dial. So a node knows which peers it can reach, can reconnect at any time, and needs no rule for which
- * side dials.
+ * side dials. Only a small response returns on its request's connection. It then carries TCP's acknowledgement, which
+ * would otherwise take a packet each way.
  *
  * A frame is written at once; frames sent during a write are batched into the next. A received frame is a view of a
  * buffer that is never reused.
@@ -78,6 +80,10 @@ export class TcpTransport implements PeerTransport {
     this.#renewer = new ConnectionRenewer(context, () => [...this.#links(), ...this.#incoming]);
     const crashes = new CrashDetector(context, (peer) => this.#peers.get(peer)?.links.control);
     context.onAccepted = (peer) => crashes.onAccepted(peer);
+    context.onResponse = (peer, lane, incarnation, frame) => {
+      // The receiver knows a peer's log from its incoming connection. The peer's address may lead to another one.
+      if (this.#incomingFrom(peer, lane)?.incarnation === incarnation) context.deliver(peer, lane, frame, true);
+    };
     context.observer = (event) => {
       crashes.onEvent(event);
       if (options.tls !== undefined) this.#renewer.onEvent(event);
@@ -170,12 +176,14 @@ export class TcpTransport implements PeerTransport {
    * Sends a frame, or drops it and returns false. The frame must not be modified afterwards.
    * @throws RaftError RAFT_MISUSE if it is empty or exceeds `frameBytesMax`
    */
-  send(to: NodeId, lane: Lane, frame: Uint8Array): boolean {
+  send(to: NodeId, lane: Lane, frame: Uint8Array, isResponse = false): boolean {
     const { options } = this.#context;
     if (frame.length === 0 || frame.length > options.frameBytesMax) {
       const why = `A frame of ${frame.length} bytes cannot be sent: it must have 1 to ${options.frameBytesMax}.`;
       throw new RaftError('RAFT_MISUSE', why);
     }
+    const incoming = isResponse && frame.length <= RESPONSE_BYTES_MAX ? this.#incomingFrom(to, lane) : undefined;
+    if (incoming?.acceptsResponses) return incoming.respond(frame);
     const peer = this.#peers.get(to);
     if (peer !== undefined && this.#closed === undefined) return peer.links[lane].send(frame);
     const reason: DropReason = 'unknown-peer';
@@ -189,8 +197,12 @@ export class TcpTransport implements PeerTransport {
 
   /** The bytes that have arrived on the current connection from a peer, also of incomplete frames. 0 without one. */
   receivedBytes(from: NodeId, lane: Lane): number {
-    for (const each of this.#incoming) if (each.peer === from && each.lane === lane) return each.bytesRead;
-    return 0;
+    return this.#incomingFrom(from, lane)?.bytesRead ?? 0;
+  }
+
+  #incomingFrom(peer: NodeId, lane: Lane): IncomingConnection | undefined {
+    for (const each of this.#incoming) if (each.peer === peer && each.lane === lane) return each;
+    return undefined;
   }
 
   *reachable(): IterableIterator<NodeId> {

@@ -20,6 +20,8 @@ import type { Applied, ApplyPause, ApplyState, GroupOptions, ProposalOutcome, Ra
 import { Applier, type ApplyListener } from './ready/applier.js';
 import { ApplyControl } from './ready/apply-control.js';
 import type { ReadyCycle, ScheduledGroup } from './ready/ready-cycle.js';
+import type { ConfirmedGroup } from './requests/confirmations.js';
+import { type Leadership, leadershipOf } from './requests/leadership.js';
 import { PendingRequests } from './requests/pending-requests.js';
 import {
   applySuspended,
@@ -37,7 +39,7 @@ import { GroupSnapshots } from './snapshot/group-snapshots.js';
  * Drives one replica of one group: connects its `RaftCore` to the log, the transport, the state machine and the pending
  * requests. `MultiRaft` describes the whole write path. The entry points are:
  *
- *     propose, read   admit a request and schedule the group
+ *     propose, read   admit a request and schedule the group, or its read confirmation
  *     receive, tick   step the core
  *     collect         proposal batch → core → messages (outbox), writes (cycle), committed entries (applier)
  *     stored          a write is durable → send acknowledgements, notify the core
@@ -46,7 +48,7 @@ import { GroupSnapshots } from './snapshot/group-snapshots.js';
  * An error in the core or the state machine fails this group only, or halts it (`ApplyControl`). After `end`, the
  * group does nothing more.
  */
-export class GroupDriver implements RaftGroup, ScheduledGroup, ApplyListener, QuiescibleGroup {
+export class GroupDriver implements RaftGroup, ScheduledGroup, ApplyListener, QuiescibleGroup, ConfirmedGroup {
   readonly groupId: number;
   readonly replicaId: number;
   readonly machine: StateMachine;
@@ -75,6 +77,9 @@ export class GroupDriver implements RaftGroup, ScheduledGroup, ApplyListener, Qu
   slotTick = 0;
   isQueued = false;
   hasRequests = false;
+  isInNextBatch = false;
+  /** The last result of {@link GroupDriver.leadership}. */
+  #leadership: Leadership | undefined;
   readonly #retentionWindow: RetentionWindow | undefined;
   readonly #retention: LogRetention;
   /** Created on first use. */
@@ -224,7 +229,10 @@ export class GroupDriver implements RaftGroup, ScheduledGroup, ApplyListener, Qu
     if (this.#core.leader === 0) return Promise.reject(this.#notLeader());
     if ((this.requests.reads?.size ?? 0) >= this.#host.options.pendingReadsMax) return Promise.reject(busy());
     this.#noteRead();
-    this.#host.scheduler.addRequest(this);
+    const { confirmations, scheduler } = this.#host;
+    scheduler.checkDeadlines(this);
+    if (this.leadership === undefined) scheduler.wake(this);
+    else confirmations.add(this);
     return this.requests.read(options);
   }
 
@@ -333,6 +341,7 @@ export class GroupDriver implements RaftGroup, ScheduledGroup, ApplyListener, Qu
     // A quiesced group would keep sending to the old node.
     this.quiescence.wake(this.#host.tick);
     this.#peers.set(replicaId, node);
+    this.#leadership = undefined;
     this.checkPeerTimeouts();
   }
 
@@ -434,7 +443,11 @@ export class GroupDriver implements RaftGroup, ScheduledGroup, ApplyListener, Qu
   /** Rejects requests that are past their deadline. */
   expire(nowMs: number): void {
     this.requests.expire(nowMs);
-    if (this.requests.reads?.hasUnsent === true) this.#host.scheduler.wake(this);
+    if (this.#hasReadsForCore) this.#host.scheduler.wake(this);
+  }
+
+  get #hasReadsForCore(): boolean {
+    return this.requests.reads?.hasUnsent === true && !this.isInNextBatch;
   }
 
   /**
@@ -569,7 +582,7 @@ export class GroupDriver implements RaftGroup, ScheduledGroup, ApplyListener, Qu
       if (this.failure !== undefined) return;
     }
     const { reads } = this.requests;
-    if (reads?.hasUnsent === true) reads.send(() => core.readIndex(), this.#host.clock.nowMs());
+    if (this.#hasReadsForCore) reads?.send(() => core.readIndex(), this.#host.clock.nowMs());
     while (core.hasReady()) {
       const ready = core.ready();
       if (ready.softState !== undefined) this.#reportRole();
@@ -644,6 +657,32 @@ export class GroupDriver implements RaftGroup, ScheduledGroup, ApplyListener, Qu
     if (timelines === undefined) return;
     const nowMs = this.#host.options.clock.monotonic();
     timelines.moved(this.#core.heldBy(this.replicaId), this.#core.commitIndex, nowMs);
+  }
+
+  // Called by Confirmations.
+
+  get leadership(): Leadership | undefined {
+    if (this.role !== 'leader' || !this.#host.disk.isAlive) return undefined;
+    const { term, config } = this.#core;
+    if (this.#leadership?.term !== term || this.#leadership.config !== config) {
+      this.#leadership = leadershipOf(this.groupId, this.#core, this.#peers);
+    }
+    return this.#leadership;
+  }
+
+  beginReads(token: number): void {
+    this.requests.reads?.send(() => token, this.#host.clock.nowMs());
+  }
+
+  confirmReads(token: number, index: number): void {
+    const { reads } = this.requests;
+    reads?.confirmed([{ token, index }]);
+    reads?.applied(this.#core.appliedIndex);
+  }
+
+  passReadsToCore(token: number): void {
+    this.requests.reads?.resend(token, () => this.core.readIndex(), this.#host.clock.nowMs());
+    this.#host.scheduler.wake(this);
   }
 
   // Called by the group's components.

@@ -16,6 +16,7 @@ import type { NodeId } from './ports.js';
 import type { QuiescenceTable } from './quiescence/quiescence-table.js';
 import type { ReadyScheduler } from './ready/ready-cycle.js';
 import type { ReplayQueue } from './ready/replay-queue.js';
+import type { Confirmations } from './requests/confirmations.js';
 import type { OpenedSnapshot, SnapshotSlots } from './snapshot/snapshot-slots.js';
 import type { Outbox } from './wire/outbox.js';
 
@@ -35,6 +36,7 @@ export interface GroupHost<Group> {
   /** Number of the last tick. */
   readonly tick: number;
   readonly scheduler: ReadyScheduler;
+  readonly confirmations: Confirmations;
   readonly replays: ReplayQueue;
   readonly disk: DiskState;
   readonly log: LogQueue;

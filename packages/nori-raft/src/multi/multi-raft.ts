@@ -29,10 +29,12 @@ import { QuiescenceTable } from './quiescence/quiescence-table.js';
 import type { GroupOptions, RaftGroup } from './raft-group.js';
 import { ReadyScheduler } from './ready/ready-cycle.js';
 import { ReplayQueue } from './ready/replay-queue.js';
+import { Confirmations } from './requests/confirmations.js';
 import type { ReplicaCopy } from './snapshot/replica-copies.js';
 import { SnapshotReceiver } from './snapshot/snapshot-receiver.js';
 import { SnapshotSender } from './snapshot/snapshot-sender.js';
 import { SnapshotSlots } from './snapshot/snapshot-slots.js';
+import { CONFIRMATIONS_REVISION } from './wire/frame-format.js';
 import { Inbox } from './wire/inbox.js';
 import { Outbox } from './wire/outbox.js';
 
@@ -188,6 +190,13 @@ export class MultiRaft {
         return multi.#ticks;
       },
       scheduler,
+      confirmations: new Confirmations({
+        options,
+        outbox,
+        disk,
+        groups: this.#groups,
+        admits: (node, groupId, replicaId) => this.#guard?.admits(node, groupId, replicaId, false) !== false,
+      }),
       replays: new ReplayQueue(),
       disk,
       log,
@@ -236,6 +245,8 @@ export class MultiRaft {
       },
       electionTimeoutMs: multi.options.electionTimeoutMs,
       onPeerTimeout: (peer, timeoutMs) => multi.#notePeerTimeout(peer, timeoutMs),
+      frameRevision: CONFIRMATIONS_REVISION,
+      onPeerRevision: (peer, revision) => multi.#host.confirmations.setRevision(peer, revision),
     });
     multi.#nextTickMs = multi.#host.clock.nowMs();
     multi.#scheduleTick();
@@ -583,6 +594,7 @@ export class MultiRaft {
     this.#guard?.end();
     this.#suspected.end();
     this.#host.scheduler.end();
+    this.#host.confirmations.end();
     for (const group of this.#groups.values()) group.end(error);
     this.#groups.clear();
     this.#metrics.end();

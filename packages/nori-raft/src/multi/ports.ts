@@ -130,8 +130,11 @@ export type Lane = 'control' | 'bulk';
 
 /** Callbacks from a transport to its node. */
 export interface PeerReceiver {
-  /** Delivers a frame. The receiver keeps views of it, so the transport must not reuse the buffer. */
-  onFrame(from: NodeId, lane: Lane, frame: Uint8Array): void;
+  /**
+   * Delivers a frame. The receiver keeps views of it, so the transport must not reuse the buffer.
+   * @param isResponse it has arrived on the connection on which this node sends
+   */
+  onFrame(from: NodeId, lane: Lane, frame: Uint8Array, isResponse?: boolean): void;
   /** A connection to the peer broke or could not be established. */
   onUnreachable(peer: NodeId): void;
   /**
@@ -146,6 +149,13 @@ export interface PeerReceiver {
    * transport that never calls this, leases are safe only if all nodes have the same timeout.
    */
   onPeerTimeout?(peer: NodeId, electionTimeoutMs: number | undefined): void;
+  /** Which kinds of frames this node reads. The transport should pass it to the `onPeerRevision` of each peer. */
+  readonly frameRevision?: number | undefined;
+  /**
+   * Reports the `frameRevision` of the process that a peer's control lane now leads to: 0 if it states none, undefined
+   * once the connection has ended. With a transport that never calls this, each read takes a heartbeat round.
+   */
+  onPeerRevision?(peer: NodeId, frameRevision: number | undefined): void;
 }
 
 /** Carries frames between nodes, in order per peer and lane. Delivery is not guaranteed. */
@@ -154,9 +164,11 @@ export interface PeerTransport {
   start(receiver: PeerReceiver): Promise<void>;
   /**
    * Sends a frame without waiting for the end of the event loop iteration.
+   * @param isResponse the frame is small, and responds to the one being delivered. It may return on that one's
+   * connection, and overtake other frames
    * @returns false if it was dropped because the peer is unknown or unreachable, or its queue is full
    */
-  send(to: NodeId, lane: Lane, frame: Uint8Array): boolean;
+  send(to: NodeId, lane: Lane, frame: Uint8Array, isResponse?: boolean): boolean;
   /** Bytes accepted for a peer and not yet passed to the operating system. */
   queuedBytes(to: NodeId, lane: Lane): number;
   /** The connected peers. Without this, followers cannot detect absent nodes and retain no log for them. */

@@ -4,6 +4,9 @@ import { RaftError } from '../errors.js';
 /** Size of the length prefix. */
 export const LENGTH_BYTES = 4;
 
+/** The largest frame that the accepting side may send. */
+export const RESPONSE_BYTES_MAX = 64;
+
 export const KEEPALIVE_FRAME = new Uint8Array(LENGTH_BYTES);
 
 /** Frames up to this size are copied into one buffer. Larger ones are written in place. */

@@ -91,6 +91,14 @@ export function decodeTimeout(detail: string): number | undefined {
   return timeoutMs > 0 ? timeoutMs : undefined;
 }
 
+/** A word in the `detail` of an accepting response or confirmation. */
+export const encodeRevision = (frameRevision: number | undefined): string =>
+  frameRevision === undefined ? '' : `frame-revision=${frameRevision}`;
+
+/** @returns 0 if the peer states none */
+export const decodeRevision = (detail: string): number =>
+  Number(/(?:^| )frame-revision=(\d+)(?: |$)/.exec(detail)?.[1] ?? 0);
+
 /** @throws RaftError RAFT_INVALID_OPTION if it does not fit in a handshake */
 export function checkHandshakeString(name: string, value: string): void {
   if (typeof value !== 'string' || byteLength(value) > STRING_BYTES_MAX) {

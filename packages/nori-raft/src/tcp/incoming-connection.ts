@@ -1,10 +1,11 @@
 import { RaftError } from '../errors.js';
 import type { Lane, NodeId } from '../multi/ports.js';
 import type { Renewable } from './connection-renewer.js';
-import { FrameStreamReader, KEEPALIVE_FRAME, LENGTH_BYTES } from './frame-stream.js';
+import { FrameStreamReader, framesToWrite, KEEPALIVE_FRAME, LENGTH_BYTES } from './frame-stream.js';
 import {
   decodeHello,
   decodeReply,
+  decodeRevision,
   decodeTimeout,
   type HandshakeMessage,
   HandshakeReader,
@@ -32,7 +33,7 @@ export interface IncomingHost {
 }
 
 /**
- * A connection that a peer has dialled, on which this node receives.
+ * A connection that a peer has dialled, on which this node receives, and sends only responses.
  *
  *     hello ──reply──▶ confirmation ──▶ open ──▶ ended
  *       └──────refused──────┴──────────────────▶ ended
@@ -51,6 +52,8 @@ export class IncomingConnection implements Renewable {
   #timer: { cancel(): void } | undefined;
   #keepalive: Keepalive | undefined;
   #lastError = '';
+  /** A dialler that states no frame revision closes the connection when a frame arrives on it. */
+  acceptsResponses = false;
 
   /** @param tls the certificates that verified `socket`; undefined for plaintext */
   constructor(context: TransportContext, host: IncomingHost, socket: Socket, tls: PeerTls | undefined) {
@@ -60,7 +63,7 @@ export class IncomingConnection implements Renewable {
     this.#tls = tls;
     this.#address = addressOf(socket);
     const { clock, connectTimeoutMs, frameBytesMax } = context.options;
-    this.#frames = new FrameStreamReader(frameBytesMax, (frame) => this.#receive(frame));
+    this.#frames = new FrameStreamReader(frameBytesMax, (frame) => context.deliver(this.peer, this.lane, frame, false));
     this.#timer = clock.setTimer(connectTimeoutMs, () => {
       this.#refused('us', 'timeout', { detail: `handshake timed out after ${connectTimeoutMs} ms` });
       socket.destroy();
@@ -91,6 +94,19 @@ export class IncomingConnection implements Renewable {
 
   get bytesRead(): number {
     return this.#socket.bytesRead;
+  }
+
+  /** Sends a frame of at most `RESPONSE_BYTES_MAX`, or drops it if the peer does not read. */
+  respond(frame: Uint8Array): boolean {
+    const { peer, lane } = this;
+    if (this.#socket.writableNeedDrain) {
+      this.#context.emit({ type: 'dropped', peer, lane, bytes: frame.length, reason: 'queue-full' });
+      return false;
+    }
+    this.#socket.write(framesToWrite([frame])[0]!);
+    this.#context.counters.framesSent++;
+    this.#context.counters.bytesSent += frame.length + LENGTH_BYTES;
+    return true;
   }
 
   renew(): void {
@@ -209,6 +225,7 @@ export class IncomingConnection implements Renewable {
     }
     if (!this.#context.closing) this.#context.receiver?.onPeerTimeout?.(this.peer, decodeTimeout(reply.detail));
     this.#context.guard?.onIncoming(this.peer, this.incarnation, hasWord(reply.detail, WORD.introductions));
+    this.acceptsResponses = decodeRevision(reply.detail) > 0;
     this.#open();
   }
 
@@ -248,14 +265,6 @@ export class IncomingConnection implements Renewable {
       if (!(error instanceof RaftError && error.code === 'RAFT_BAD_FRAME')) throw error;
       this.end('bad-bytes', error.message);
     }
-  }
-
-  #receive(frame: Uint8Array): void {
-    const { counters, receiver, closing } = this.#context;
-    if (closing) return;
-    counters.framesReceived++;
-    counters.bytesReceived += frame.length + LENGTH_BYTES;
-    receiver?.onFrame(this.peer, this.lane, frame);
   }
 
   /** Sends the reason, then closes. */

@@ -1,9 +1,10 @@
 import { RaftError } from '../errors.js';
 import type { Lane, NodeId } from '../multi/ports.js';
 import type { Renewable } from './connection-renewer.js';
-import { FrameStreamReader, framesToWrite, KEEPALIVE_FRAME, LENGTH_BYTES } from './frame-stream.js';
+import { FrameStreamReader, framesToWrite, KEEPALIVE_FRAME, LENGTH_BYTES, RESPONSE_BYTES_MAX } from './frame-stream.js';
 import {
   decodeReply,
+  decodeRevision,
   encodeHello,
   encodeTimeout,
   HandshakeReader,
@@ -117,7 +118,7 @@ export class OutgoingLink implements Renewable {
       socket.destroy();
     });
     const handshake = new HandshakeReader();
-    let keepalives: FrameStreamReader | undefined;
+    let responses: FrameStreamReader | undefined;
     socket.once('connect', () => {
       if (this.#socket !== socket) return;
       this.#isAccepted = true;
@@ -134,8 +135,8 @@ export class OutgoingLink implements Renewable {
     socket.on('data', (chunk: Uint8Array) => {
       if (this.#socket !== socket) return;
       if (this.#keepalive !== undefined) this.#keepalive.heard = true;
-      if (keepalives !== undefined) {
-        this.#readKeepalives(keepalives, plainBytes(chunk));
+      if (responses !== undefined) {
+        this.#readResponses(responses, plainBytes(chunk));
         return;
       }
       const message = handshake.push(plainBytes(chunk));
@@ -154,8 +155,10 @@ export class OutgoingLink implements Renewable {
         return;
       }
       if (!this.#checkReply(reply)) return;
-      keepalives = new FrameStreamReader(0, () => {});
-      this.#readKeepalives(keepalives, message.rest);
+      responses = new FrameStreamReader(decodeRevision(reply.detail) > 0 ? RESPONSE_BYTES_MAX : 0, (frame) =>
+        this.#context.onResponse?.(this.peer, this.lane, reply.incarnation, frame),
+      );
+      this.#readResponses(responses, message.rest);
     });
   }
 
@@ -249,7 +252,7 @@ export class OutgoingLink implements Renewable {
       () => this.#fail('silent', 'keepalive timed out'),
     );
     this.#context.remember(this.peer, incarnation);
-    if (this.lane === 'control') this.#context.connected.set(this.peer, incarnation);
+    if (this.lane === 'control') this.#context.controlOpened(this.peer, incarnation, decodeRevision(detail));
     if (guard !== undefined && this.lane === 'control') {
       guard.onOutgoing(this.peer, hasWord(detail, WORD.introductions));
       guard.onObjection(this.peer, hasWord(detail, WORD.otherLog) ? 'other-log' : undefined);
@@ -266,12 +269,12 @@ export class OutgoingLink implements Renewable {
     this.#flush();
   }
 
-  #readKeepalives(keepalives: FrameStreamReader, bytes: Uint8Array): void {
+  #readResponses(responses: FrameStreamReader, bytes: Uint8Array): void {
     try {
-      keepalives.push(bytes, () => true);
+      responses.push(bytes, () => this.#state === 'open');
     } catch (error) {
-      if (!(error instanceof RaftError)) throw error;
-      this.#fail('bad-bytes', 'the side that accepts must not send frames');
+      if (!(error instanceof RaftError && error.code === 'RAFT_BAD_FRAME')) throw error;
+      this.#fail('bad-bytes', 'the side that accepts may send only small responses');
     }
   }
 
@@ -387,7 +390,7 @@ export class OutgoingLink implements Renewable {
   }
 
   #reset(): void {
-    if (this.lane === 'control' && this.#keepalive !== undefined) this.#context.connected.delete(this.peer);
+    if (this.lane === 'control' && this.#keepalive !== undefined) this.#context.controlEnded(this.peer);
     this.#timer?.cancel();
     this.#keepalive?.stop();
     this.#keepalive = undefined;

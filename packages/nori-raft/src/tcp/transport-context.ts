@@ -1,6 +1,7 @@
 import type { LinkListener } from '../multi/identity/identity-ports.js';
 import type { Lane, NodeId, PeerReceiver } from '../multi/ports.js';
-import { encodeReply, type Hello, type Reply, type Verdict, WORD } from './handshake-codec.js';
+import { LENGTH_BYTES } from './frame-stream.js';
+import { encodeReply, encodeRevision, type Hello, type Reply, type Verdict, WORD } from './handshake-codec.js';
 import type { ResolvedTcpOptions } from './options.js';
 import type { PeerEvent, TransportCounters } from './peer-events.js';
 import type { PeerTls } from './peer-tls.js';
@@ -20,6 +21,8 @@ export class TransportContext {
   observer: ((event: PeerEvent) => void) | undefined;
   /** Called when a peer's host accepts a connection, before any handshake. */
   onAccepted: ((peer: NodeId) => void) | undefined;
+  /** Called with a frame that the process with this incarnation has sent on an outgoing connection. */
+  onResponse: ((peer: NodeId, lane: Lane, incarnation: string, frame: Uint8Array) => void) | undefined;
   /** Set by `close`. Suppresses all further callbacks. */
   closing = false;
   readonly counters: TransportCounters = {
@@ -58,9 +61,10 @@ export class TransportContext {
 
   /** An accepting response or confirmation. */
   acceptance(peer: NodeId, incarnation: string, detail: string): Uint8Array {
-    if (this.guard === undefined) return this.reply('accepted', detail);
-    const otherLog = this.guard.knowsOtherLog(peer, incarnation) ? WORD.otherLog : '';
-    return this.reply('accepted', `${detail} ${WORD.introductions} ${otherLog}`.trim());
+    const words = [detail, encodeRevision(this.receiver?.frameRevision)];
+    if (this.guard !== undefined) words.push(WORD.introductions);
+    if (this.guard?.knowsOtherLog(peer, incarnation)) words.push(WORD.otherLog);
+    return this.reply('accepted', words.filter((word) => word !== '').join(' '));
   }
 
   accepts(peer: NodeId, incarnation: string): boolean {
@@ -95,6 +99,24 @@ export class TransportContext {
     const { clock, connectTimeoutMs } = this.options;
     const timer = clock.setTimer(connectTimeoutMs, () => socket.destroy(), { unref: true });
     socket.once('close', () => timer.cancel());
+  }
+
+  deliver(peer: NodeId, lane: Lane, frame: Uint8Array, isResponse: boolean): void {
+    if (this.closing) return;
+    this.counters.framesReceived++;
+    this.counters.bytesReceived += frame.length + LENGTH_BYTES;
+    this.receiver?.onFrame(peer, lane, frame, isResponse);
+  }
+
+  /** The outgoing control connection to a peer has opened. */
+  controlOpened(peer: NodeId, incarnation: string, frameRevision: number): void {
+    this.connected.set(peer, incarnation);
+    if (!this.closing) this.receiver?.onPeerRevision?.(peer, frameRevision);
+  }
+
+  controlEnded(peer: NodeId): void {
+    this.connected.delete(peer);
+    if (!this.closing) this.receiver?.onPeerRevision?.(peer, undefined);
   }
 
   unreachable(peer: NodeId): void {

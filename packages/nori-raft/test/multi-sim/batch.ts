@@ -42,6 +42,7 @@ const LEAST: Readonly<Record<string, number>> = {
   committed: 60,
   frames: 1500,
   framesLost: 20,
+  confirmations: 4,
   hints: 100,
   write: 30,
   lease: 10,

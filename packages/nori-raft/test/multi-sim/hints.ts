@@ -10,7 +10,7 @@ import type { MultiSimulation } from './simulation.js';
 /** Where the timestamp of a frame of messages begins. It is a varint of eight bytes. */
 const STAMP_AT = 22;
 
-const isOlder = ({ number, sim }: SimMachine): boolean => number === 1 && sim.config.hasOlderNode;
+export const isOlder = ({ number, sim }: SimMachine): boolean => number === 1 && sim.config.hasOlderNode;
 
 /** An older release states no promise in its frames, and gives the longest for every frame that it receives. */
 export function betweenReleases(frame: Uint8Array, from: SimMachine, to: SimMachine): Uint8Array {

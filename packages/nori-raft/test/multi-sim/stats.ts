@@ -27,6 +27,8 @@ export interface MultiStats {
   committed: number;
   frames: number;
   framesLost: number;
+  /** Responses that confirm the terms of a batch of reads. */
+  confirmations: number;
   /** Hints of a crash, true or false. */
   hints: number;
   /** Connections refused because the peer had a different log incarnation. */
@@ -72,6 +74,7 @@ export function emptyMultiStats(): MultiStats {
     committed: 0,
     frames: 0,
     framesLost: 0,
+    confirmations: 0,
     hints: 0,
     refusals: 0,
     noSpace: 0,

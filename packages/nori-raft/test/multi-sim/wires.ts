@@ -2,14 +2,16 @@
 //
 // As with TCP, frames on one lane arrive in order, or are lost when the connection breaks. The sender learns of that
 // late or never. Frames of a broken connection may still arrive after those of the next one. Connections are accepted
-// by incarnation, as in the real transport.
+// by incarnation, as in the real transport. Read confirmations are also duplicated, even to a later process.
 import { CALM_LINK, type Link, type LinkQuality, SimulatedNetwork } from 'nori-testkit';
 import type { Lane, NodeId, PeerReceiver, PeerTransport } from '../../src/index.js';
 import { decodeFrame } from '../../src/multi/wire/frame-decoder.js';
+import { FRAME_KIND } from '../../src/multi/wire/frame-format.js';
 import { resolveTcpOptions } from '../../src/tcp/options.js';
 import { TransportContext } from '../../src/tcp/transport-context.js';
-import { betweenReleases } from './hints.js';
+import { betweenReleases, isOlder } from './hints.js';
 import type { HostProcess } from './host-process.js';
+import type { SimMachine } from './machine.js';
 import type { MultiSimulation } from './simulation.js';
 
 /** Each lane of a node, and its client port, has its own address. */
@@ -96,6 +98,11 @@ export class Wires {
         receiver.run(() => receiver.process?.transport?.deliver(from, lane, betweenReleases(frame, sender, receiver)));
       },
     };
+    if (frame[1] === FRAME_KIND.confirmationRequest || frame[1] === FRAME_KIND.confirmationResponse) {
+      if (isOlder(receiver)) sim.fail('bad-frame', `Node ${to} of an older release is sent a read confirmation.`);
+      if (frame[1] === FRAME_KIND.confirmationResponse && frame.at(-1) === 1) sim.stats.confirmations++;
+      this.#duplicate(from, receiver, frame);
+    }
     const copies = this.network.send(sim.nowMs, address(sender.number, lane), address(receiver.number, lane), parcel);
     if (copies === 0) {
       sim.stats.framesLost++;
@@ -103,6 +110,14 @@ export class Wires {
       this.#tellLater(from, to);
     }
     return true;
+  }
+
+  #duplicate(from: SimTransport, receiver: SimMachine, frame: Uint8Array): void {
+    const sim = this.#sim;
+    if (!sim.rng.chance(0.3)) return;
+    sim.schedule(sim.rng.next() * sim.rng.pick([2, 50, 3000]), receiver.number, () =>
+      receiver.run(() => receiver.process?.transport?.deliver(from, 'control', frame)),
+    );
   }
 
   /** Returns the open connection or a new one, or undefined if either side refuses. */
@@ -123,6 +138,9 @@ export class Wires {
     receiver.incarnations.set(sender.name, from.incarnation);
     const connection = { fromEpoch: sender.epoch, toEpoch: receiver.epoch, broken: false };
     this.#connections.set(key, connection);
+    if (lane === 'control' && !isOlder(sender)) {
+      from.receiver?.onPeerRevision?.(receiver.name, isOlder(receiver) ? 0 : to.receiver?.frameRevision);
+    }
     return connection;
   }
 

@@ -66,7 +66,7 @@ const REQUIRED = {
       'second copy refused',
     ],
   },
-  leases: { common: ['false hint'], rare: ['deposed leader checked'] },
+  leases: { common: ['false hint', 'read confirmation'], rare: ['deposed leader checked'] },
   failoverTimes: {
     common: ['leaders kept', 'failover after a crash', 'failover after a crash when idle', 'failover after a freeze'],
     rare: [],

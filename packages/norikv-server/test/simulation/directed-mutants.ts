@@ -1,5 +1,6 @@
 // Each mutant removes one part of a rule of docs/rules.md, and names the test that must then fail. See README.md.
 
+import { CONFIRMATION_MUTANTS } from './confirmation-mutants.js';
 import { CONTENTION_MUTANTS } from './contention-mutants.js';
 import { DIRECTED_SNAPSHOT_MUTANTS } from './directed-snapshot-mutants.js';
 import { EMPTYING_MUTANTS } from './emptying-mutants.js';
@@ -347,6 +348,7 @@ const WATCH_MUTANTS: readonly DirectedMutant[] = [
 export const DIRECTED_MUTANTS: readonly DirectedMutant[] = [
   ...WATCH_MUTANTS,
   ...LEASE_MUTANTS,
+  ...CONFIRMATION_MUTANTS,
   ...EXPIRY_MUTANTS,
   ...LOCK_MUTANTS,
   ...CUT_MUTANTS,

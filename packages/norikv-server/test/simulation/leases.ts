@@ -3,6 +3,7 @@
 import { type DriverClock, MultiRaft, type MultiRaftOptions, type PeerReceiver, type PeerTransport } from 'nori-raft';
 import type { Rng } from 'nori-testkit';
 import type { GroupDriver } from '../../../nori-raft/src/multi/group-driver.js';
+import { FRAME_KIND } from '../../../nori-raft/src/multi/wire/frame-format.js';
 import { slowestRate } from '../../../nori-raft/test/sim/node-clock.js';
 import type { NodeClock } from './node-clock.js';
 import type { Simulation } from './simulation.js';
@@ -70,6 +71,7 @@ class Leases {
           ...receiver,
           onFrame: (from, lane, frame) => {
             receiver.onFrame(from, lane, frame);
+            if (frame[1] === FRAME_KIND.confirmationResponse) this.#sim.count('read confirmation');
             // A late acknowledgement may renew a lease.
             this.#check();
             if (this.#sim.isOver || !this.#rng.chance(this.#falseHintRate)) return;
@@ -78,7 +80,7 @@ class Leases {
           },
         });
       },
-      send: (to, lane, frame) => transport.send(to, lane, frame),
+      send: (to, lane, frame, isResponse) => transport.send(to, lane, frame, isResponse),
       queuedBytes: (to, lane) => transport.queuedBytes(to, lane),
       reachable: () => transport.reachable!(),
       close: () => transport.close(),

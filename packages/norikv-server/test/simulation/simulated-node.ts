@@ -7,6 +7,7 @@ import type { MetricRegistry } from 'nori-observe';
 import type { TcpTransport } from 'nori-raft/tcp-transport';
 import type { Process, Rng, VirtualClock, VirtualNet, Wires } from 'nori-testkit';
 import type { KeyHasher } from 'norikv-protocol';
+import { FRAME_KIND, FRAME_VERSION } from '../../../nori-raft/src/multi/wire/frame-format.js';
 import type { ClientPort } from '../../src/adapters/rpc/client-port.js';
 import { formatAddress } from '../../src/config/address.js';
 import type { NodeConfig } from '../../src/config/node-config.js';
@@ -475,9 +476,11 @@ export class SimulatedNode {
         transport.start = (receiver) =>
           start({
             ...receiver,
-            onFrame: (from, lane, frame) => {
+            onFrame: (from, lane, frame, isResponse) => {
               this.onFrame?.(frame);
-              receiver.onFrame(from, lane, frame);
+              const isConfirmation = frame[0] === FRAME_VERSION && frame[1] >= FRAME_KIND.confirmationRequest;
+              if (isConfirmation && !receiver.frameRevision) throw new Error(`${this.nodeId} cannot read a frame`);
+              receiver.onFrame(from, lane, frame, isResponse);
             },
           });
         return transport;

@@ -81,9 +81,14 @@ export class ReadyScheduler {
 
   /** Queues a group that has a new request, and starts checking its deadlines. */
   addRequest(group: ScheduledGroup): void {
+    this.checkDeadlines(group);
+    this.wake(group);
+  }
+
+  /** Starts checking the deadlines of a group's requests, without waking it. */
+  checkDeadlines(group: ScheduledGroup): void {
     if (!group.hasRequests) this.#withRequests.push(group);
     group.hasRequests = true;
-    this.wake(group);
   }
 
   /** Applies the group's committed entries in the next cycle, after its write has been queued. */

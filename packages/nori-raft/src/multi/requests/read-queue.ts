@@ -13,9 +13,9 @@ interface ReadIndexRequest {
   readonly sentAtMs: number;
 }
 
-/** A group's ReadIndex reads. Each waits for a heartbeat round, then for its index to be applied. */
+/** A group's ReadIndex reads. Each waits for a confirmation or a heartbeat round, then for its index to be applied. */
 export class ReadQueue {
-  /** By the core's read token. All reads of one Ready cycle share a request. */
+  /** By read token. All reads of one confirmation batch or Ready cycle share a request. */
   readonly #inflight = new Map<number, ReadIndexRequest>();
   #inflightCount = 0;
   #unsent: readonly Reader[] = none();
@@ -41,6 +41,16 @@ export class ReadQueue {
   send(readIndex: () => number, nowMs: number): void {
     const readers = this.#unsent;
     this.#unsent = none();
+    this.#request(readers, readIndex, nowMs);
+  }
+
+  /** Like {@link ReadQueue.send}, for the reads of a request that is abandoned. */
+  resend(token: number, readIndex: () => number, nowMs: number): void {
+    this.#request(this.#take(token), readIndex, nowMs);
+  }
+
+  #request(readers: readonly Reader[], readIndex: () => number, nowMs: number): void {
+    if (readers.length === 0) return;
     try {
       this.#inflight.set(readIndex(), { readers, sentAtMs: nowMs });
       this.#inflightCount += readers.length;

@@ -18,6 +18,8 @@ import {
   GROUP_ID_END,
   MESSAGE_BYTES_MIN,
   MESSAGE_FLAG,
+  TERM_QUERY_BYTES_MIN,
+  type TermQuery,
 } from './frame-format.js';
 import { readSnapshotHead } from './snapshot-head-codec.js';
 import { badFrame, checkCount, WireReader } from './wire-reader.js';
@@ -40,6 +42,8 @@ export function decodeFrame(frame: Uint8Array, visitor: FrameVisitor, limits: Pa
   if (kind === FRAME_KIND.messages) readMessages(reader, visitor, max);
   else if (kind === FRAME_KIND.snapshotChunk) readSnapshotChunk(reader, visitor);
   else if (kind === FRAME_KIND.snapshotAck) readSnapshotAck(reader, visitor);
+  else if (kind === FRAME_KIND.confirmationRequest) readConfirmationRequest(reader, visitor);
+  else if (kind === FRAME_KIND.confirmationResponse) readConfirmationResponse(reader, visitor);
   else throw badFrame(1, `kind ${kind} is unknown`);
 }
 
@@ -222,6 +226,23 @@ function readSnapshotAck(reader: WireReader, visitor: FrameVisitor): void {
   const offset = reader.varint();
   if (reader.left > 0) throw badFrame(reader.at, 'there are trailing bytes');
   visitor.snapshotAck({ groupId, from, to, streamId, status, offset });
+}
+
+function readConfirmationRequest(reader: WireReader, visitor: FrameVisitor): void {
+  const id = reader.varint();
+  const queries: TermQuery[] = [];
+  for (let left = reader.count(Infinity, TERM_QUERY_BYTES_MIN); left > 0; left--) {
+    queries.push({ groupId: readGroupId(reader), from: reader.varint(), to: reader.varint(), term: reader.varint() });
+  }
+  if (reader.left > 0) throw badFrame(reader.at, 'there are trailing bytes');
+  visitor.confirmationRequest?.(id, queries);
+}
+
+function readConfirmationResponse(reader: WireReader, visitor: FrameVisitor): void {
+  const id = reader.varint();
+  const isConfirmed = reader.flags(1) !== 0;
+  if (reader.left > 0) throw badFrame(reader.at, 'there are trailing bytes');
+  visitor.confirmationResponse?.(id, isConfirmed);
 }
 
 function readGroupId(reader: WireReader): number {

@@ -19,6 +19,7 @@ import {
   MESSAGES_HEADER_BYTES,
   type SnapshotAck,
   type SnapshotChunk,
+  type TermQuery,
 } from './frame-format.js';
 import { snapshotHeadSize, writeSnapshotHead } from './snapshot-head-codec.js';
 import { WireWriter, zigzag } from './wire-writer.js';
@@ -244,6 +245,34 @@ export function encodeSnapshotAck(ack: SnapshotAck): Uint8Array {
   out.u8(FRAME_KIND.snapshotAck);
   out.u8(status);
   for (const number of numbers) out.varint(number);
+  return out.bytes;
+}
+
+export function encodeConfirmationRequest(id: number, queries: readonly TermQuery[]): Uint8Array {
+  let size = 2 + varintSize(id) + varintSize(queries.length);
+  for (const { groupId, from, to, term } of queries) {
+    size += varintSize(groupId) + varintSize(from) + varintSize(to) + varintSize(term);
+  }
+  const out = new WireWriter(size);
+  out.u8(FRAME_VERSION);
+  out.u8(FRAME_KIND.confirmationRequest);
+  out.varint(id);
+  out.varint(queries.length);
+  for (const { groupId, from, to, term } of queries) {
+    out.varint(groupId);
+    out.varint(from);
+    out.varint(to);
+    out.varint(term);
+  }
+  return out.bytes;
+}
+
+export function encodeConfirmationResponse(id: number, isConfirmed: boolean): Uint8Array {
+  const out = new WireWriter(3 + varintSize(id));
+  out.u8(FRAME_VERSION);
+  out.u8(FRAME_KIND.confirmationResponse);
+  out.varint(id);
+  out.u8(isConfirmed ? 1 : 0);
   return out.bytes;
 }
 

@@ -6,7 +6,17 @@ import type { Message, MessageType, Snapshot } from '../../types.js';
 export const FRAME_VERSION = 1;
 
 /** Second byte of every frame. */
-export const FRAME_KIND = { messages: 1, snapshotChunk: 2, snapshotAck: 3, introductions: 4 } as const;
+export const FRAME_KIND = {
+  messages: 1,
+  snapshotChunk: 2,
+  snapshotAck: 3,
+  introductions: 4,
+  confirmationRequest: 5,
+  confirmationResponse: 6,
+} as const;
+
+/** The frame revision that added read confirmations, and the one that this release announces. */
+export const CONFIRMATIONS_REVISION = 1;
 
 /** Version, kind, four counts, the data length, and two timestamps of at least one byte. */
 export const MESSAGES_HEADER_BYTES = 24;
@@ -32,9 +42,10 @@ export const ACK_STATUSES: readonly (SnapshotAckStatus | undefined)[] = [
 /** Group IDs are below this, so that a doubled difference of two is a safe integer. */
 export const GROUP_ID_END = 2 ** 32;
 
-/** Minimum sizes of a message and of an entry head, used to validate counts. */
+/** Minimum sizes of a message, an entry head and a term query, used to validate counts. */
 export const MESSAGE_BYTES_MIN = 13;
 export const ENTRY_HEAD_BYTES_MIN = 2;
+export const TERM_QUERY_BYTES_MIN = 4;
 
 /** Limits of one frame, enforced by the encoder and the decoder. */
 export interface FrameLimits {
@@ -114,6 +125,14 @@ export const emptyHeartbeat = (): HeartbeatNumbers => ({
   transfer: 0,
 });
 
+/** Asks whether replica `to` is in the term of its leader `from`. */
+export interface TermQuery {
+  readonly groupId: number;
+  readonly from: number;
+  readonly to: number;
+  readonly term: number;
+}
+
 /** Receives the contents of a frame, in order. */
 export interface FrameVisitor {
   /** The sender's clock, and the last receiver clock it had seen when it started the frame (0: none). */
@@ -124,4 +143,6 @@ export interface FrameVisitor {
   message(groupId: number, message: Message, isCurrent: boolean): void;
   snapshotChunk(chunk: SnapshotChunk): void;
   snapshotAck(ack: SnapshotAck): void;
+  confirmationRequest?(id: number, queries: readonly TermQuery[]): void;
+  confirmationResponse?(id: number, isConfirmed: boolean): void;
 }

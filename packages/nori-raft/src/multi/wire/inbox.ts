@@ -9,7 +9,7 @@ import type { Lane, NodeId } from '../ports.js';
 import type { SnapshotReceiver } from '../snapshot/snapshot-receiver.js';
 import type { SnapshotSender } from '../snapshot/snapshot-sender.js';
 import { decodeFrame } from './frame-decoder.js';
-import type { SnapshotChunk } from './frame-format.js';
+import { FRAME_KIND, type SnapshotChunk } from './frame-format.js';
 
 /** Messages buffered for a group that is being created: its first vote requests and appends. */
 const PARKED_MAX = 16;
@@ -51,7 +51,7 @@ export class Inbox {
   }
 
   receive(from: NodeId, lane: Lane, frame: Uint8Array): void {
-    const { clock, disk, options, outbox, pace, quiescenceTable, tick, scheduler } = this.#host;
+    const { clock, confirmations, disk, options, outbox, pace, quiescenceTable, tick, scheduler } = this.#host;
     const { echoClock, guard, sender, suspected } = this.#to;
     // Read the clocks once per frame: all its messages were sent before now.
     const nowMs = clock.nowMs();
@@ -85,7 +85,11 @@ export class Inbox {
         snapshotAck: (ack) => {
           if (guard?.admits(from, ack.groupId, ack.from, false) !== false) sender.receiveAck(from, ack);
         },
+        confirmationRequest: (id, queries) => confirmations.receiveRequest(from, id, queries),
+        confirmationResponse: (id, isConfirmed) => confirmations.receiveResponse(from, id, isConfirmed),
       });
+      // A Ready cycle here would delay the confirmed reads, and split the batch of the queued writes.
+      if (frame[1] === FRAME_KIND.confirmationRequest || frame[1] === FRAME_KIND.confirmationResponse) return;
       if (hasResponse && sentAfterMs !== undefined) pace.noteResponse(leaseNowMs - sentAfterMs);
       for (const { groupId, message, isCurrent } of messages) {
         const asOfMs = isCurrent ? sentAfterMs : undefined;

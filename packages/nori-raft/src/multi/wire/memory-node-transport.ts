@@ -48,6 +48,8 @@ export class MemoryNodeNetwork {
         for (const [peer, other] of this.#receivers) {
           other.onPeerTimeout?.(nodeId, given.electionTimeoutMs);
           given.onPeerTimeout?.(peer, other.electionTimeoutMs);
+          other.onPeerRevision?.(nodeId, given.frameRevision ?? 0);
+          given.onPeerRevision?.(peer, other.frameRevision ?? 0);
         }
         this.#receivers.set(nodeId, given);
       },
@@ -60,6 +62,7 @@ export class MemoryNodeNetwork {
         this.#receivers.delete(nodeId);
         for (const [peer, other] of this.#receivers) {
           this.#breakConnections(peer, nodeId);
+          other.onPeerRevision?.(nodeId, undefined);
           if (this.#cut.has(pairKey(nodeId, peer))) continue;
           this.#schedule(() => this.#receivers.get(peer) === other && other.onSuspect?.(nodeId, true));
         }

@@ -107,14 +107,19 @@ export class Outbox {
 
   #send(to: NodeId, lane: Lane, encoder: FrameEncoder): void {
     encoder.setTimes(this.#clock.now());
-    const frame = encoder.finish();
+    this.sendFrame(to, lane, encoder.finish(), false);
+  }
+
+  /** Sends a complete frame at once. See `PeerTransport.send`. */
+  sendFrame(to: NodeId, lane: Lane, frame: Uint8Array, isResponse: boolean): boolean {
     let isSent = false;
     try {
-      isSent = this.#transport.send(to, lane, frame);
+      isSent = this.#transport.send(to, lane, frame, isResponse);
     } catch {
       // Treat the frame as lost. An exception here would abort the cycle and with it the log writes.
     }
     if (isSent) this.framesSent++;
     else this.framesDropped++;
+    return isSent;
   }
 }

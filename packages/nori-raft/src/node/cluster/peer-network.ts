@@ -118,8 +118,8 @@ export class PeerNetwork implements PeerTransport {
     this.announce();
   }
 
-  send(to: string, lane: Lane, frame: Uint8Array): boolean {
-    return this.#tcp.send(to, lane, frame);
+  send(to: string, lane: Lane, frame: Uint8Array, isResponse?: boolean): boolean {
+    return this.#tcp.send(to, lane, frame, isResponse);
   }
 
   /** Like `send`, but drops the frame while the peer is not connected, so that its fate is known. */

@@ -3,8 +3,14 @@ import { describe, expect, test } from 'vitest';
 import { blankMessage, MESSAGE_TYPES } from '../../../src/core/message.js';
 import { RaftError } from '../../../src/errors.js';
 import { decodeFrame } from '../../../src/multi/wire/frame-decoder.js';
-import { encodeSnapshotAck, encodeSnapshotChunk, FrameEncoder } from '../../../src/multi/wire/frame-encoder.js';
-import type { FrameLimits, SnapshotAck, SnapshotChunk } from '../../../src/multi/wire/frame-format.js';
+import {
+  encodeConfirmationRequest,
+  encodeConfirmationResponse,
+  encodeSnapshotAck,
+  encodeSnapshotChunk,
+  FrameEncoder,
+} from '../../../src/multi/wire/frame-encoder.js';
+import type { FrameLimits, SnapshotAck, SnapshotChunk, TermQuery } from '../../../src/multi/wire/frame-format.js';
 import type { ConfState, Entry, Message, MessageType } from '../../../src/types.js';
 
 const seed = seedFromEnv();
@@ -14,7 +20,9 @@ type Item =
   | { times: [number, number] }
   | { groupId: number; message: Message; isCurrent: boolean }
   | { chunk: SnapshotChunk }
-  | { ack: SnapshotAck };
+  | { ack: SnapshotAck }
+  | { id: number; queries: readonly TermQuery[] }
+  | { id: number; isConfirmed: boolean };
 
 function decode(frame: Uint8Array, limits?: Partial<FrameLimits>): Item[] {
   const items: Item[] = [];
@@ -25,6 +33,8 @@ function decode(frame: Uint8Array, limits?: Partial<FrameLimits>): Item[] {
     message: (groupId: number, message: Message, isCurrent: boolean) => items.push({ groupId, message, isCurrent }),
     snapshotChunk: (chunk: SnapshotChunk) => items.push({ chunk }),
     snapshotAck: (ack: SnapshotAck) => items.push({ ack }),
+    confirmationRequest: (id: number, queries: readonly TermQuery[]) => items.push({ id, queries }),
+    confirmationResponse: (id: number, isConfirmed: boolean) => items.push({ id, isConfirmed }),
   };
   decodeFrame(frame, visitor, limits);
   return items;
@@ -34,6 +44,8 @@ function encode(items: readonly Item[]): Uint8Array {
   const first = items[0];
   if (first !== undefined && 'chunk' in first) return encodeSnapshotChunk(first.chunk);
   if (first !== undefined && 'ack' in first) return encodeSnapshotAck(first.ack);
+  if (first !== undefined && 'queries' in first) return encodeConfirmationRequest(first.id, first.queries);
+  if (first !== undefined && 'isConfirmed' in first) return encodeConfirmationResponse(first.id, first.isConfirmed);
   const encoder = new FrameEncoder();
   if (first !== undefined && 'times' in first) encoder.setTimes(...first.times);
   for (const item of items) if ('message' in item) encoder.add(item.groupId, item.message, item.isCurrent);
@@ -100,7 +112,12 @@ function anyMessage(rng: Rng): Message {
 }
 
 function anyFrame(rng: Rng): Item[] {
-  const kind = rng.int(10);
+  const kind = rng.int(12);
+  if (kind === 10) {
+    const query = () => ({ groupId: rng.uint32(), from: number(rng), to: number(rng), term: number(rng) });
+    return [{ id: number(rng), queries: Array.from({ length: rng.int(5) }, query) }];
+  }
+  if (kind === 11) return [{ id: number(rng), isConfirmed: rng.chance(0.5) }];
   if (kind === 0) {
     const snapshot = { index: number(rng), term: number(rng), config: config(rng) };
     const chunk = {
@@ -211,6 +228,12 @@ describe('frames', () => {
     );
     const ack = { groupId: 3, from: 7, to: 1, streamId: 2, status: 'complete', offset: 130 } as const;
     expect(Buffer.from(encodeSnapshotAck(ack)).toString('hex')).toBe('01030203070102' + '8201');
+  });
+
+  test('of a read confirmation match the documented format', () => {
+    const request = encodeConfirmationRequest(300, [{ groupId: 3, from: 1, to: 2, term: 5 }]);
+    expect(Buffer.from(request).toString('hex')).toBe('0105ac0201' + '03010205');
+    expect(Buffer.from(encodeConfirmationResponse(300, true)).toString('hex')).toBe('0106ac0201');
   });
 
   test('decode to messages of the shape that the core makes', () => {
@@ -357,6 +380,10 @@ describe('malformed frames', () => {
     ['with status 0', [1, 3, 0, 1, 1, 1, 1, 1]],
     ['with status 5', [1, 3, 5, 1, 1, 1, 1, 1]],
     ['with bytes after an acknowledgement', [1, 3, 1, 1, 1, 1, 1, 1, 1]],
+    ['with more term queries than bytes', [1, 5, 1, 2, 3, 1, 2, 5]],
+    ['with bytes after the term queries', [1, 5, 1, 1, 3, 1, 2, 5, 0]],
+    ['with unknown flags of a confirmation', [1, 6, 1, 2]],
+    ['with bytes after a confirmation', [1, 6, 1, 1, 0]],
   ])('are refused: %s', (_name, bytes) => {
     expect(codeOf(() => decode(Uint8Array.from(bytes)))).toBe('RAFT_BAD_FRAME');
   });

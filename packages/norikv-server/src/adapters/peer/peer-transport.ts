@@ -285,10 +285,13 @@ export class NodeTransport implements PeerTransport, PeerCalls, PeerLinks {
   async start(receiver: PeerReceiver): Promise<void> {
     try {
       await this.#tcp.start({
-        onFrame: (from, lane, frame) => {
+        onFrame: (from, lane, frame, isResponse) => {
           const peer = this.#peer(from);
-          peer.isAwaited = false;
-          peer.framesReceived++;
+          // A response on this node's own connection must not hide that the peer's connection is broken.
+          if (!isResponse) {
+            peer.isAwaited = false;
+            peer.framesReceived++;
+          }
           if (frame[0] === CALL_FRAME) this.#receive(peer, lane, frame);
           else if (!this.#excludes(from)) receiver.onFrame(from, lane, frame);
         },
@@ -296,15 +299,20 @@ export class NodeTransport implements PeerTransport, PeerCalls, PeerLinks {
         onSuspect: (peer, isSuspected) => receiver.onSuspect?.(peer, isSuspected),
         electionTimeoutMs: receiver.electionTimeoutMs,
         onPeerTimeout: (peer, timeoutMs) => receiver.onPeerTimeout?.(peer, timeoutMs),
+        frameRevision: receiver.frameRevision,
+        onPeerRevision: (peer, revision) => receiver.onPeerRevision?.(peer, revision),
       });
     } catch (error) {
       throw asStartupError(error, this.#listen);
     }
   }
 
-  send(to: string, lane: Lane, frame: Uint8Array): boolean {
+  send(to: string, lane: Lane, frame: Uint8Array, isResponse = false): boolean {
     const peer = this.#peers.get(to);
-    const isAccepted = !peer?.out[lane]?.isApplicant && !this.#excludes(to) && this.#tcp.send(to, lane, frame);
+    const isAllowed = !peer?.out[lane]?.isApplicant && !this.#excludes(to);
+    const isAccepted = isAllowed && this.#tcp.send(to, lane, frame, isResponse);
+    // A response bypasses the outgoing queue, and expects nothing in return.
+    if (isResponse) return isAccepted;
     if (isAccepted) peer?.outboxes[lane].countRaftFrame(frame.length);
     if (peer !== undefined) peer.isAwaited = true;
     return isAccepted;

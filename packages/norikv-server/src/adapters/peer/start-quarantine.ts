@@ -42,7 +42,7 @@ export class StartQuarantine {
     return {
       nodeId: transport.nodeId,
       start: (receiver) => transport.start(receiver),
-      send: (to, lane, frame) => !this.#isActive && transport.send(to, lane, frame),
+      send: (to, lane, frame, isResponse) => !this.#isActive && transport.send(to, lane, frame, isResponse),
       queuedBytes: (to, lane) => transport.queuedBytes(to, lane),
       reachable: () => transport.reachable(),
       close: () => transport.close(),

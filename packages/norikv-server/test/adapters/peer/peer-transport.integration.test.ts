@@ -48,7 +48,8 @@ const optionsOf = (nodeId: string, incarnation: string, connections: Set<string>
 
 const start = async <T extends Endpoint>(endpoint: T): Promise<T> => {
   started.push(endpoint);
-  await endpoint.transport.start({ onFrame: (_from, _lane, frame) => endpoint.frames.push(frame), onUnreachable() {} });
+  const onFrame = (_from: string, _lane: string, frame: Uint8Array) => endpoint.frames.push(frame);
+  await endpoint.transport.start({ onFrame, onUnreachable() {}, frameRevision: 1 });
   return endpoint;
 };
 
@@ -100,6 +101,17 @@ test('reports a peer port that is in use, and names its flag', async () => {
     code: 'ADDRESS_IN_USE',
     message: `${address} is in use. Choose another --peer-addr.`,
   });
+});
+
+test("a response on a node's own connection is no sign that the peer's connection works", async () => {
+  const [leader, follower] = await Promise.all([startNode('n1'), startNode('n2')]);
+  await link(leader, follower);
+  leader.transport.send('n2', 'control', Uint8Array.of(1));
+  await eventually(() => expect(follower.frames).toHaveLength(1), WAIT);
+  follower.transport.send('n1', 'control', Uint8Array.of(2), true);
+  await eventually(() => expect(leader.frames).toHaveLength(1), WAIT);
+  expect(leader.transport.linkTo('n2')).toMatchObject({ isAwaited: true, framesReceived: 0 });
+  expect(follower.transport.linkTo('n1')).toMatchObject({ isAwaited: false });
 });
 
 test('a refusal of any call keeps its retry delay, or its lack of one', async () => {

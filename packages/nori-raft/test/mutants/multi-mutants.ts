@@ -396,6 +396,16 @@ const CALL_MUTANTS: readonly Mutant[] = [
     ),
   ),
   mutant(
+    'read-confirmed-without-asking',
+    [7, 24],
+    'A leader confirms its reads itself (rule 31).',
+    multi(
+      'requests/confirmations',
+      'this.#ask(batch, nowMs);\n    this.#setTimer(',
+      'for (const each of reads) this.#confirm(batch, each);\n    this.#setTimer(',
+    ),
+  ),
+  mutant(
     'proposal-answered-by-another-entry',
     [24, 25],
     'A proposal resolves with whichever entry is applied at its index.',

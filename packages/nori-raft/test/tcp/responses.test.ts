@@ -1,5 +1,7 @@
 import { expect, test } from 'vitest';
+import { lacking } from '../../../../test/support/prerequisites.js';
 import type { TcpTransportOptions } from '../../src/tcp-transport.js';
+import { hasOpenssl, makeCertificates } from '../helpers/certificates.js';
 import { Journal, TestNode } from '../helpers/tcp-nodes.js';
 
 /** A node that responds to each frame of the kind 1 with `size` bytes of the kind 2. */
@@ -35,6 +37,17 @@ test.each([
   expect(await a.sees('response')).toBe(`response on the connection of ${dialler}`);
   expect(b.seen.items).toContain(`a has revision ${revision ?? 0}`);
 });
+
+test.skipIf(lacking(hasOpenssl(), 'install openssl'))(
+  "a response returns on its request's TLS connection",
+  async () => {
+    const certificates = makeCertificates(['a', 'b']);
+    const [a, b] = await Promise.all([start('a', 1, { tls: certificates.a }), start('b', 1, { tls: certificates.b })]);
+    await connect(a, b);
+    a.transport.send('b', 'control', Uint8Array.of(1, 10));
+    expect(await a.sees('response')).toBe('response on the connection of a');
+  },
+);
 
 test("a peer's revision is forgotten when its connection ends", async () => {
   const [a, b] = await Promise.all([start('a', 1), start('b', 7)]);

@@ -9,6 +9,7 @@ const connectNori = async ({ endpoints }) => {
     keyForm: (text) => new TextEncoder().encode(text),
     put: (key, value) => client.put(key, value),
     get: (key) => client.get(key),
+    'get-lease': (key) => client.get(key, { consistency: 'lease' }),
     'get-linearizable': (key) => client.get(key, { consistency: 'linearizable' }),
     'get-stale': (key) => client.get(key, { consistency: 'stale_ok' }),
     'scan-50': async (key) => {

@@ -85,6 +85,10 @@ export const clients = {
   quick: { rounds: 1, keys: 1000, windowMs: 300, warmupMs: 300 },
   workloads: [
     ...separate(false),
+    throughput('separate-transact', 'callback transfers, 16 separate clients', {
+      operation: 'transact-separately',
+      callers: 16,
+    }),
     curve,
     ...python(1),
     ...python(CALLERS),

@@ -68,7 +68,7 @@ export const everyday = {
     latency('get-1', "one caller's get", 'get-latency', 'get', [0.8, 0.4], many),
     throughput('get-64', 'linearizable gets', 'get-linearizable', 64, [1, 3], many),
     throughput('get-512', 'linearizable gets', 'get-linearizable', 512, [4, 15], many),
-    throughput('lease-512', 'lease gets', 'get', 512, [4, 15], many),
+    throughput('lease-512', 'lease gets', 'get-lease', 512, [4, 15], many),
     withBusiestLoop(throughput('stale-512', 'stale gets', 'get-stale', 512, [4, 15], many)),
   ],
 };

@@ -47,6 +47,7 @@ func connectEtcd(endpoints []string, failsOver bool, value func() string, count,
 	}
 	operations := map[string]operation{
 		"get":              get(),
+		"get-lease":        get(),
 		"get-linearizable": get(),
 		"get-stale":        get(clientv3.WithSerializable()),
 		"put": func(ctx context.Context, caller int, key string) error {

@@ -24,6 +24,10 @@ func connectNori(endpoints []string, valueBytes, callers, keys int) store {
 			return err
 		},
 		"get": func(ctx context.Context, _ int, key string) error { _, err := client.Get(ctx, key); return err },
+		"get-lease": func(ctx context.Context, _ int, key string) error {
+			_, err := client.Get(ctx, key, norikv.Lease())
+			return err
+		},
 		"get-linearizable": func(ctx context.Context, _ int, key string) error {
 			_, err := client.Get(ctx, key, norikv.Linearizable())
 			return err
@@ -111,7 +115,7 @@ func connectNori(endpoints []string, valueBytes, callers, keys int) store {
 	}
 	workloads := expiryLoad{client, func() *norikv.Client { return clientOf(0) }, value(), callers, keys}.workloads()
 	maps.Copy(workloads, noriLockWorkloads(connect, callers))
-	maps.Copy(workloads, noriTransactWorkloads(client, callers, keys))
+	maps.Copy(workloads, noriTransactWorkloads(client, separate, callers, keys))
 	return store{operations, watch, workloads, noriRecords(client), client, value}
 }
 

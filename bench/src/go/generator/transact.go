@@ -83,18 +83,19 @@ func etcdTransactWorkloads(clients []*clientv3.Client, callers, keys int) map[st
 		return err
 	})
 	return map[string]workload{
-		"transact-transfer": transfer(keys),
-		"transact-hot":      transfer(contendedKeys),
-		"transact-record":   record,
+		"transact-transfer":   transfer(keys),
+		"transact-separately": transfer(keys),
+		"transact-hot":        transfer(contendedKeys),
+		"transact-record":     record,
 	}
 }
 
-func noriTransactWorkloads(client *norikv.Client, callers, keys int) map[string]workload {
+func noriTransactWorkloads(client *norikv.Client, separate func() []*norikv.Client, callers, keys int) map[string]workload {
 	// modify reads the keys in one request, and writes the first ones.
-	modify := func(writes int, keysOf func(caller int) []string) workload {
+	modifyThrough := func(clientOf func(caller int) *norikv.Client, writes int, keysOf func(caller int) []string) workload {
 		return transactions(callers, func(ctx context.Context, caller int, attempts *atomic.Int64) error {
 			read := keysOf(caller)
-			return client.Transact(ctx, func(tx *norikv.Tx) error {
+			return clientOf(caller).Transact(ctx, func(tx *norikv.Tx) error {
 				attempts.Add(1)
 				found, err := tx.GetMany(read)
 				for at := 0; at < writes && err == nil; at++ {
@@ -103,6 +104,9 @@ func noriTransactWorkloads(client *norikv.Client, callers, keys int) map[string]
 				return err
 			})
 		})
+	}
+	modify := func(writes int, keysOf func(caller int) []string) workload {
+		return modifyThrough(func(int) *norikv.Client { return client }, writes, keysOf)
 	}
 	// besideRivals measures callers that write their own keys, while rivals compete for one key in slow functions.
 	// The callers first read a key that nobody writes, and the rivals the one at rivalsRead.
@@ -145,10 +149,12 @@ func noriTransactWorkloads(client *norikv.Client, callers, keys int) map[string]
 		"transact-shared":   besideRivals(0),
 		"transact-apart":    besideRivals(1),
 		"transact-transfer": modify(2, func(int) []string { return twoKeys(keys) }),
-		"transact-hot":      modify(2, func(int) []string { return twoKeys(contendedKeys) }),
-		"transact-common":   modify(1, func(own int) []string { return []string{keyAt(own), keyAt(callers)} }),
-		"transact-private":  modify(1, func(own int) []string { return []string{keyAt(own), keyAt(callers + own)} }),
-		"transact-own":      modify(1, func(own int) []string { return []string{keyAt(own)} }),
+		"transact-separately": modifyThrough(func(caller int) *norikv.Client { return separate()[caller] }, 2,
+			func(int) []string { return twoKeys(keys) }),
+		"transact-hot":     modify(2, func(int) []string { return twoKeys(contendedKeys) }),
+		"transact-common":  modify(1, func(own int) []string { return []string{keyAt(own), keyAt(callers)} }),
+		"transact-private": modify(1, func(own int) []string { return []string{keyAt(own), keyAt(callers + own)} }),
+		"transact-own":     modify(1, func(own int) []string { return []string{keyAt(own)} }),
 		"transact-count": func(duration time.Duration) any {
 			return transactions(callers, countAndInsert(client))(duration)
 		},

@@ -63,7 +63,7 @@ export const keyLedBy = async (cluster: ServerCluster, number: number, prefix = 
     const key = `${prefix}-${i}`;
     await client.put(key, 'first', { timeoutMs: TIMEOUT_MS });
     const before = await readsOf(cluster, number, 'lease');
-    await client.get(key, { timeoutMs: TIMEOUT_MS });
+    await client.get(key, { consistency: 'lease', timeoutMs: TIMEOUT_MS });
     if ((await readsOf(cluster, number, 'lease')) > before) return key;
   }
   throw new Error(`n${number} leads nothing`);

@@ -99,7 +99,7 @@ export class StoreClient {
   }
 
   /** Resolves with the value, null when there is none, undefined when it could not be read. */
-  async get(key: string, consistency: Consistency = 'lease'): Promise<string | null | undefined> {
+  async get(key: string, consistency: Consistency = 'linearizable'): Promise<string | null | undefined> {
     const callAt = performance.now();
     let found: GetResult | undefined;
     try {

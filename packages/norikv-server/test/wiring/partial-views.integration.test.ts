@@ -243,21 +243,26 @@ describe('three leaders', () => {
   });
 
   // docs/operations/network.md has these rows.
-  test.each([
-    ['gets and writes within one group', 1, async (tx) => tx.put(a, `${await tx.get(a)}${await tx.get(`${a}2`)}`)],
-    ['gets within one group', 0, async (tx) => [await tx.get(a), await tx.get(`${a}2`)]],
-    ['a get on a second leader', 1, async (tx) => [await tx.get(a), await tx.get(b), await tx.get(`${b}2`)]],
-    ['a get on a third leader', 3, async (tx) => [await tx.get(a), await tx.get(b), await tx.get(c)]],
-    ['one request for keys of several leaders', 3, (tx) => tx.getMany([a, b, c])],
-    ['a count and a put within one hash tag', 2, async (tx) => tx.put(a, `${await tx.count({ prefix: a })}`)],
-    ['a count without a hash tag, and a put', 6, async (tx) => tx.put(a, `${await tx.count({ prefix: 'p' })}`)],
-  ])('round trips of %s: %i', async (_, roundTrips, work) => {
+  const works = [
+    ['gets and writes within one group', 2, 1, async (tx) => tx.put(a, `${await tx.get(a)}${await tx.get(`${a}2`)}`)],
+    ['gets within one group', 1, 0, async (tx) => [await tx.get(a), await tx.get(`${a}2`)]],
+    ['a get on a second leader', 4, 1, async (tx) => [await tx.get(a), await tx.get(b), await tx.get(`${b}2`)]],
+    ['a get on a third leader', 8, 3, async (tx) => [await tx.get(a), await tx.get(b), await tx.get(c)]],
+    ['one request for keys of several leaders', 5, 3, (tx) => tx.getMany([a, b, c])],
+    ['a count and a put within one hash tag', 4, 2, async (tx) => tx.put(a, `${await tx.count({ prefix: a })}`)],
+    ['a count without a hash tag, and a put', 9, 6, async (tx) => tx.put(a, `${await tx.count({ prefix: 'p' })}`)],
+  ];
+  test.each(
+    works.flatMap(([name, linearizable, lease, work]) =>
+      Object.entries({ linearizable, lease }).map((level) => [name, ...level, work]),
+    ),
+  )('round trips of %s, %s: %i', async (_, consistency, roundTrips, work) => {
     cluster.roundTripMs = () => ROUND_TRIP_MS;
     // Leases adapt to the slower links within a few heartbeats. A read under a lapsed one takes another round trip.
     await cluster.clock.advanceAsync(2_000);
     await cluster.settle(Promise.all([a, b, c].map((key) => cluster.write(`${key}wakes`))));
     await cluster.clock.advanceAsync(2 * ROUND_TRIP_MS);
-    const tookMs = await cluster.timed(() => cluster.client()(work));
+    const tookMs = await cluster.timed(() => cluster.client()(work, { consistency }));
     await cluster.clock.advanceAsync(3 * ROUND_TRIP_MS);
     expect(Math.round(tookMs / ROUND_TRIP_MS)).toBe(roundTrips);
   });

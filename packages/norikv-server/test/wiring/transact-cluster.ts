@@ -1,5 +1,6 @@
 // Real nodes in virtual time, with the SDK's `transact` loop. Its requests go to the leaders, like the Node.js SDK's.
 import { Rng } from 'nori-testkit';
+import { Consistency } from 'norikv-protocol';
 import { ClientScope } from '../../../norikv-client/src/common/client-scope.js';
 import { NoriError } from '../../../norikv-client/src/common/errors.js';
 import { unpooledRows } from '../../../norikv-client/src/common/rows.js';
@@ -81,8 +82,9 @@ export class TransactCluster extends VirtualCluster {
     };
     const scanSource = (range, timeoutMs) => ({
       page: (token, limit) => {
-        const { consistency: _, maxStalenessMs: __, ...keys } = range;
-        const query = scanQuery({ ...keys, token, limit, deadlineMs: clock.monotonic() + timeoutMs });
+        const { consistency: level, maxStalenessMs: _, ...keys } = range;
+        const consistency = level === Consistency.LEASE ? 'lease' : 'linearizable';
+        const query = scanQuery({ ...keys, consistency, token, limit, deadlineMs: clock.monotonic() + timeoutMs });
         return this.#request(range.prefix.length > 0 ? range.prefix : range.start, (node) => node.scan(query));
       },
     });

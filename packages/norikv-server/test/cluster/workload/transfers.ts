@@ -1,5 +1,6 @@
 // Transfers between accounts in different Raft groups. Each also increments a receipt of its own, which shows how often
 // it was applied. Every read of all accounts has the total, and in the end the receipts explain every balance.
+// Each transfer also moves its caller's marker to another key, so every count of the markers is the same.
 import { type Rng, sleep } from 'nori-testkit';
 import { expect } from 'vitest';
 import { FINAL_READ, type Part, SdkPart, textOf } from './part.js';
@@ -12,17 +13,24 @@ const AUDIT = { timeoutMs: 20_000 };
 const numberOf = (entry): number => (entry === undefined ? 0 : Number(textOf(entry.value)));
 
 export class Transfers extends SdkPart implements Part {
-  readonly progress = { transfers: 0, audits: 0 };
-  readonly quota = { transfers: 15, audits: 3 };
+  readonly progress = { transfers: 0, txn: 0, getMany: 0, scan: 0, count: 0 };
+  readonly quota = { transfers: 15, txn: 2, getMany: 2, scan: 2, count: 2 };
   readonly #accounts = Array.from({ length: ACCOUNTS }, (_, i) => `${this.name} account/${i}`);
   readonly #sent: { receipt: string; from: string; to: string; amount: number; outcome: string }[] = [];
 
+  #marker = (caller: number, place: number): string => `${this.name} marker/${place}/${caller}`;
+
+  override async connect(): Promise<void> {
+    await super.connect();
+    for (let caller = 0; caller < CALLERS; caller++) await this.db.put(this.#marker(caller, 0), '', FINAL_READ);
+  }
+
   async run(isDone: () => boolean): Promise<void> {
-    const callers = Array.from({ length: CALLERS }, () => this.#transfer(this.rng.fork(), isDone));
+    const callers = Array.from({ length: CALLERS }, (_, caller) => this.#transfer(caller, this.rng.fork(), isDone));
     await Promise.all([...callers, this.#audit(isDone)]);
   }
 
-  async #transfer(rng: Rng, isDone: () => boolean): Promise<void> {
+  async #transfer(caller: number, rng: Rng, isDone: () => boolean): Promise<void> {
     for (; !isDone(); await sleep(rng.int(60))) {
       const [from, to] = rng.shuffle(this.#accounts);
       const [receipt, amount] = [`${this.name} receipt/${this.#sent.length}`, rng.range(1, 1000)];
@@ -30,7 +38,12 @@ export class Transfers extends SdkPart implements Part {
       this.#sent.push(transfer);
       const changes = Object.entries({ [from]: -amount, [to]: amount, [receipt]: 1 });
       const writes = changes.map(([key, by]) => ({ type: 'increment', key, by }) as const);
-      const result = await this.attempt(this.db.txn({ writes }));
+      const [left, entered] = rng.shuffle([0, 1]).map((place) => this.#marker(caller, place));
+      const move = [
+        { type: 'delete', key: left },
+        { type: 'put', key: entered, value: '' },
+      ] as const;
+      const result = await this.attempt(this.db.txn({ writes: [...writes, ...move] }));
       transfer.outcome = typeof result === 'string' ? result : 'acknowledged';
       if (typeof result === 'string') continue;
       expect(result.ok, `Transfers: ${receipt} has no check that could reject it`).toBe(true);
@@ -40,14 +53,31 @@ export class Transfers extends SdkPart implements Part {
     }
   }
 
+  /** The default reads of several keys, each of which must show one instant. */
+  readonly #audits: Readonly<Record<string, () => Promise<number[]>>> = {
+    txn: async () => (await this.db.txn({ reads: this.#accounts }, AUDIT)).reads.map(numberOf),
+    getMany: async () => (await this.db.getMany(this.#accounts, AUDIT)).map(numberOf),
+    scan: async () => {
+      const balances = [];
+      for await (const entry of this.db.scan({ prefix: `${this.name} account/`, ...AUDIT })) {
+        balances.push(numberOf(entry));
+      }
+      return balances;
+    },
+    // Each caller has exactly one marker.
+    count: async () => [(await this.db.count({ prefix: `${this.name} marker/`, ...AUDIT })) - CALLERS],
+  };
+
   async #audit(isDone: () => boolean): Promise<void> {
-    for (; !isDone(); await sleep(150)) {
-      const result = await this.attempt(this.db.txn({ reads: this.#accounts }, AUDIT));
-      if (typeof result === 'string') continue;
-      const balances = result.reads.map(numberOf);
-      const total = balances.reduce((sum, balance) => sum + balance);
-      expect(total, `Transfers: the total of ${balances}`).toBe(0);
-      this.progress.audits++;
+    while (!isDone()) {
+      for (const [kind, read] of Object.entries(this.#audits)) {
+        const balances = await this.attempt(read());
+        await sleep(40);
+        if (typeof balances === 'string') continue;
+        const total = balances.reduce((sum, balance) => sum + balance, 0);
+        expect(total, `Transfers: the total of ${balances} in a ${kind}`).toBe(0);
+        this.progress[kind]++;
+      }
     }
   }
 

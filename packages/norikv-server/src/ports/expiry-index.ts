@@ -35,6 +35,6 @@ export interface ExpiryIndex {
   build(group: GroupId, horizonMs: number, signal: AbortSignal): Promise<void>;
   /** Deletes the entries up to the horizon, if there are enough of them. */
   trim(group: GroupId, horizonMs: number): Promise<void>;
-  /** Deletes the entries after a time if they have outgrown the group's keys. The index then needs a build. */
+  /** Deletes the entries after a time if they have outgrown the group's keys. The index takes no such entry until a build. */
   shrink(group: GroupId, afterMs: number): void;
 }

@@ -168,6 +168,12 @@ const EXPIRY_MUTANTS: readonly DirectedMutant[] = [
     patch('adapters/storage/lsm-expiry-index', 'startOf(this.completeToMs(group) + 1)', 'startOf(Infinity)'),
   ),
   directed(
+    'build-misses-later-writes',
+    expiries('does not miss the writes after its start'),
+    'An incomplete index takes no entries during its build.',
+    patch('adapters/storage/lsm-expiry-index', ' || index.builds > 0', ''),
+  ),
+  directed(
     'index-damaged-during-its-build',
     expiries('an index that loses entries'),
     'An index counts as complete although it lost entries during its build.',

@@ -14,7 +14,7 @@ const LIMITS: Readonly<Record<string, Readonly<Record<string, number>>>> = {
     OUTDATED_MAX: 4,
   },
   'core/expiry/due-keys': { AHEAD_MS: 1500, PAGE_ENTRIES: 4 },
-  'core/expiry/expiries': { TRIM_INTERVAL_MS: 2000, SHRINK_MARGIN_MS: 1000 },
+  'core/expiry/expiries': { TRIM_INTERVAL_MS: 2000, BUILD_MARGIN_MS: 1000, SHRINK_WRITES: 8 },
   [INDEX]: { BUILD_BATCH_ENTRIES: 4, TRIM_ENTRIES_MIN: 4, SHRINK_BYTES_MIN: 512 },
 };
 

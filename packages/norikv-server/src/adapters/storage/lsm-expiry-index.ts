@@ -55,6 +55,8 @@ class GroupIndex {
   keyBytes = Number.POSITIVE_INFINITY;
   /** Counts the changes of `completeToMs`, so that a build notices a loss of what it has written. */
   revision = 0;
+  /** The running builds. Each misses the writes after its start, so those are indexed whenever they expire. */
+  builds = 0;
   onIndexed: ((key: Uint8Array, expiresAtMs: number) => void) | undefined;
 }
 
@@ -100,9 +102,11 @@ export class LsmExpiryIndex implements ExpiryIndex {
   stage(group: GroupId, key: Uint8Array, expiresAtMs: number, staging: ByteWriter): void {
     const index = this.#groups.get(group);
     if (index === undefined) return;
-    const stored = keyOf(group, expiresAtMs, key, staging);
-    this.#batch.put(stored, NO_BYTES);
-    index.changedBytes += stored.length;
+    if (expiresAtMs <= index.completeToMs || index.builds > 0) {
+      const stored = keyOf(group, expiresAtMs, key, staging);
+      this.#batch.put(stored, NO_BYTES);
+      index.changedBytes += stored.length;
+    }
     index.onIndexed?.(key, expiresAtMs);
   }
 
@@ -139,12 +143,17 @@ export class LsmExpiryIndex implements ExpiryIndex {
       staging.reset();
       return true;
     };
-    await this.#visit({ ...rangeOf(group), fillCache: false, expiringTablesOnly: true }, signal, (cursor) => {
-      if (cursor.expiresAtMs <= afterMs) return true;
-      batch.put(keyOf(group, cursor.expiresAtMs, cursor.key.slice(GROUP_BYTES), staging), NO_BYTES);
-      return batch.count < BUILD_BATCH_ENTRIES || write();
-    });
-    await write();
+    index.builds++;
+    try {
+      await this.#visit({ ...rangeOf(group), fillCache: false, expiringTablesOnly: true }, signal, (cursor) => {
+        if (cursor.expiresAtMs <= afterMs) return true;
+        batch.put(keyOf(group, cursor.expiresAtMs, cursor.key.slice(GROUP_BYTES), staging), NO_BYTES);
+        return batch.count < BUILD_BATCH_ENTRIES || write();
+      });
+      await write();
+    } finally {
+      index.builds--;
+    }
     const isIntact = this.#groups.get(group) === index && index.revision === revision;
     if (isIntact) this.#setComplete(group, Number.POSITIVE_INFINITY);
   }

@@ -15,8 +15,13 @@ const LATE_MS = 1_000;
 const BUSY_WRITES_MIN = 20;
 const SWEPT_POLL_MS = 5;
 const TRIM_INTERVAL_MS = 60_000;
-/** A shrunken index keeps the entries of this time, so that sweeps continue during its build. */
-const SHRINK_MARGIN_MS = 600_000;
+/**
+ * A build starts this long before the sweeps need it. A shrunken index keeps twice that time, so keys that are renewed
+ * often cost no entries in between.
+ */
+const BUILD_MARGIN_MS = 600_000;
+/** After this many writes with an expiry, an index is checked for its size without waiting for the next trim. */
+const SHRINK_WRITES = 10_000;
 const BUILD_RETRY_MS = 10_000;
 
 export interface ExpiriesDependencies extends MemoryLimited, Omit<SweeperContext, 'backlog'> {
@@ -32,6 +37,8 @@ interface Replica {
   /** On the monotonic clock. */
   nextBuildMs: number;
   nextTrimMs: number;
+  /** The writes with an expiry since the index was last checked for its size. */
+  writes: number;
 }
 
 /**
@@ -48,7 +55,7 @@ interface Replica {
  *
  * For each replica that reports expiries, this class has:
  *
- *  - an index by expiry time, which it builds when that is incomplete, one group at a time and leaders first;
+ *  - an index by expiry time, which it builds before the sweeps reach a gap, one group at a time and leaders first;
  *  - a {@link Sweeper}, which proposes the due keys while the replica leads;
  *  - the {@link DueKeys}, the keys that expire soon, so that applying a plain put needs no lookup.
  *
@@ -76,11 +83,12 @@ export class Expiries {
     const sweeper = new Sweeper(machine, this.#context);
     const dueKeys = new DueKeys(machine.group, this.#context);
     const nextTrimMs = clock.monotonic() + TRIM_INTERVAL_MS;
-    const replica = { machine, sweeper, dueKeys, closed: new AbortController(), nextBuildMs: 0, nextTrimMs };
+    const replica = { machine, sweeper, dueKeys, closed: new AbortController(), nextBuildMs: 0, nextTrimMs, writes: 0 };
     this.#replicas.set(machine.group, replica);
     index.open(machine.group, (key, expiresAtMs) => {
       dueKeys.onIndexed(key, expiresAtMs);
       sweeper.onIndexed(expiresAtMs);
+      replica.writes++;
     });
     this.#refresh(replica);
     void this.#buildAll();
@@ -145,6 +153,7 @@ export class Expiries {
       // The storage reports its own failures, and a later round retries.
       replica.sweeper.retryUnreadable().catch(() => {});
       if (clock.monotonic() >= replica.nextTrimMs) this.#trimIndex(replica).catch(() => {});
+      else if (replica.writes >= SHRINK_WRITES) this.#shrinkIndex(replica);
       if (maySweep(group)) lagMs = Math.max(lagMs, this.#lagMs(group));
     }
     backlog.hasWrites = writes >= BUSY_WRITES_MIN;
@@ -159,19 +168,26 @@ export class Expiries {
   }
 
   async #trimIndex(replica: Replica): Promise<void> {
-    const { index, clock, clocks } = this.#context;
+    const { index, clock } = this.#context;
     const { group, horizonMs } = replica.machine;
-    // The margin has to cover only the group's own build.
-    if (this.#isBuilding) return;
     replica.nextTrimMs = clock.monotonic() + TRIM_INTERVAL_MS;
-    index.shrink(group, Math.floor(clocks.nowMs(group)) + SHRINK_MARGIN_MS);
-    if (this.#needsBuild(replica)) void this.#buildAll();
+    this.#shrinkIndex(replica);
     await index.trim(group, horizonMs);
   }
 
+  #shrinkIndex(replica: Replica): void {
+    const { index, clocks } = this.#context;
+    const { group } = replica.machine;
+    // A shrink would void the running build, or add to those that wait for it.
+    if (this.#isBuilding) return;
+    replica.writes = 0;
+    index.shrink(group, Math.floor(clocks.nowMs(group)) + 2 * BUILD_MARGIN_MS);
+  }
+
   #needsBuild({ machine, nextBuildMs }: Replica): boolean {
-    const { index, clock } = this.#context;
-    return index.completeToMs(machine.group) !== Number.POSITIVE_INFINITY && clock.monotonic() >= nextBuildMs;
+    const { index, clock, clocks } = this.#context;
+    const isNeededSoon = index.completeToMs(machine.group) <= clocks.nowMs(machine.group) + BUILD_MARGIN_MS;
+    return isNeededSoon && clock.monotonic() >= nextBuildMs;
   }
 
   async #buildAll(): Promise<void> {

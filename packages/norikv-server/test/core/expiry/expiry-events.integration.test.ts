@@ -1,4 +1,5 @@
 // Expiry events of one group, on a real store with a simulated disk and clock.
+import { WriteBatch } from 'nori-lsm';
 import { Rng, roundsFromEnv, seedFromEnv } from 'nori-testkit';
 import { afterEach, expect, test, vi } from 'vitest';
 import { indexRangeOf } from '../../../src/adapters/storage/lsm-expiry-index.js';
@@ -226,6 +227,17 @@ test('an index that loses entries, also during its build, lets no sweep pass the
   expect(await indexed()).toHaveLength(1);
 });
 
+test('a build does not miss the writes after its start (rule 16)', async () => {
+  await open();
+  const index = storage().expiryIndex;
+  index.onDiscard([indexRangeOf(GROUP)]);
+  const building = index.build(GROUP, 0, new AbortController().signal);
+  storage().stagePut(GROUP, utf8('late'), utf8(''), 1, 1, group.clock.now() + DAY_MS);
+  storage().commit();
+  await building;
+  expect(await indexed()).toHaveLength(1);
+});
+
 test('plain puts read nothing while other keys are due', async () => {
   await open();
   await append(putsOf(10, 5000));
@@ -248,6 +260,11 @@ test('the index loses its swept entries, and those of keys that are renewed ofte
   await flush();
   expect((await indexed()).length).toBeGreaterThan(7500);
   await pass(130_000);
+  const stage = vi.spyOn(WriteBatch.prototype, 'put');
+  await append(batchOf(...keys.map((key) => putOf(key, '', { ttlMs: DAY_MS }))));
+  expect(stage.mock.calls.filter(([key]) => key[0] === indexRangeOf(GROUP).gte[0])).toEqual([]);
+  stage.mockRestore();
+  await pass(600_000);
   expect((await indexed()).filter(({ key }) => text(key) !== 'last')).toHaveLength(100);
   start = await group.append([], 4, group.clock.now() + DAY_MS);
   await pass(2000);

@@ -20,7 +20,8 @@ export const exportCommand = (): Command =>
   addKeyOptions(new Command('export'), 'read')
     .description('Print keys with their values and expiry as JSON Lines, from the cluster or from a backup')
     .option('--prefix <TEXT>', 'export only keys with this prefix', takePrefix)
-    .option('--snapshot', "read the cluster's keys at one instant; a backup always has one instant")
+    .option('--snapshot', "read the cluster's keys at one instant (default); a backup always has one instant")
+    .option('--no-snapshot', 'read each page from current data, so that the export outlasts the loss of a node')
     .option('--salvage', 'read damaged replicas too, and list the ranges that none can read; needs an admin')
     .option('--from <DEST>', 'read this backup repository instead of the cluster')
     .option('--at <ID|TIME>', 'with --from: this backup, or the last one at or before this time (default: the latest)')
@@ -43,5 +44,5 @@ export const exportCommand = (): Command =>
       const backup = from === undefined ? undefined : { ...keyFlags, from, at, tempDir: parseTempDir(tempDir) };
       restrictOutput();
       const { runExport } = await import('./transfer/run-export.js');
-      await runExport(prefix, backup ?? (salvage ? 'salvage' : snapshot ? 'snapshot' : 'scan'), session);
+      await runExport(prefix, backup ?? (salvage ? 'salvage' : snapshot === false ? 'scan' : 'snapshot'), session);
     });

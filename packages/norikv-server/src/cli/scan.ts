@@ -38,29 +38,32 @@ export const scanCommand = (): Command =>
     .option('--reverse', 'descending order')
     .option('--keys-only', 'omit the values')
     .option('--count', 'print only the number of keys')
-    .option('--snapshot', 'read all keys at one instant')
+    .option('--snapshot', 'read all keys at one instant (default, except with stale_ok)')
+    .option('--no-snapshot', 'read each page from current data, so that the scan outlasts the loss of a node')
     .action(async (flags: ScanFlags, command: Command) => {
       const session = sessionOptions(command);
       const limit =
         flags.limit === undefined ? undefined : parseInteger('--limit', flags.limit, 1, Number.MAX_SAFE_INTEGER);
+      const freshness = parseFreshness(flags);
+      const snapshot = flags.snapshot ?? freshness.consistency !== 'stale_ok';
       const query = {
-        ...parseFreshness(flags),
+        ...freshness,
         ...(flags.prefix === undefined ? {} : { prefix: flags.prefix }),
         ...boundsOf(flags),
         ...(limit === undefined ? {} : { limit }),
         ...(flags.reverse ? { reverse: true } : {}),
-        ...(flags.snapshot ? { snapshot: true } : {}),
+        snapshot,
       };
       if (flags.count && flags.keysOnly) throw usageFailure('--count and --keys-only are mutually exclusive');
-      if (flags.snapshot && query.consistency === 'stale_ok') {
+      if (snapshot && query.consistency === 'stale_ok') {
         throw usageFailure('--snapshot and --consistency stale_ok are mutually exclusive');
       }
-      if (flags.snapshot) void new StopSignal().received.then((name) => exitEarly(128 + constants.signals[name]));
+      if (snapshot) void new StopSignal().received.then((name) => exitEarly(128 + constants.signals[name]));
       const { output } = session;
       const keysOnly = flags.keysOnly === true;
-      await (flags.snapshot ? withSnapshotClient : withClient)(session, async (client) => {
+      await (snapshot ? withSnapshotClient : withClient)(session, async (client) => {
         const { prefix } = flags;
-        if (prefix?.includes('*') && (await countKeys(client, { ...parseFreshness(flags), prefix, limit: 1 })) === 0) {
+        if (prefix?.includes('*') && (await countKeys(client, { ...freshness, snapshot, prefix, limit: 1 })) === 0) {
           refuseWildcard(prefix);
         }
         if (flags.count) return writeCount(await countKeys(client, query), output);
@@ -100,20 +103,23 @@ interface Line {
 }
 
 const writePlain = async (entries: AsyncIterable<Line>): Promise<void> => {
-  let parts: Uint8Array[] = [];
+  const parts: Uint8Array[] = [];
   let bytes = 0;
   const tab = Buffer.from('\t');
   const newline = Buffer.from('\n');
-  for await (const { key, value } of entries) {
-    if (value === undefined) parts.push(key, newline);
-    else parts.push(key, tab, value, newline);
-    bytes += key.length + (value?.length ?? 0) + 2;
-    if (bytes < PLAIN_CHUNK_BYTES) continue;
+  try {
+    for await (const { key, value } of entries) {
+      if (value === undefined) parts.push(key, newline);
+      else parts.push(key, tab, value, newline);
+      bytes += key.length + (value?.length ?? 0) + 2;
+      if (bytes < PLAIN_CHUNK_BYTES) continue;
+      bytes = 0;
+      await writeOut(Buffer.concat(parts.splice(0)));
+    }
+  } finally {
+    // The error of a scan names its last key, so that key must have been printed.
     await writeOut(Buffer.concat(parts));
-    parts = [];
-    bytes = 0;
   }
-  await writeOut(Buffer.concat(parts));
 };
 
 /** For a terminal: one line per entry, whatever its bytes. */

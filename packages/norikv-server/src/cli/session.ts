@@ -124,4 +124,8 @@ export const withSnapshotClient: typeof withClient = (options, use) =>
       () => client.close(),
       () => use(client),
     ),
-  );
+  ).catch((error: unknown) => {
+    // The error of a scan that has lost its snapshot names the SDK's option.
+    if (error instanceof Error) error.message = error.message.replace('with snapshot: false.', 'with --no-snapshot.');
+    throw error;
+  });

@@ -97,7 +97,7 @@ export interface NodeConfig {
   readonly holdFeatureLevel?: number;
   /** Percentage of the earlier write rate that pacing always admits; 100 disables pacing. Default: 25. */
   readonly pacingFloorPercent?: number;
-  /** Snapshots that one user may have open. Default: 256. */
+  /** Snapshots that one user may have open. Default: 4,096. */
   readonly maxSnapshotsPerUser?: number;
   /** Disk space that clients' snapshots may keep from being reclaimed. Default: 4 GiB. */
   readonly maxPinnedBytes?: number;

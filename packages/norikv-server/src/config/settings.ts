@@ -436,9 +436,10 @@ export const SETTINGS: readonly Setting[] = [
     key: 'max-snapshots-per-user',
     field: 'maxSnapshotsPerUser',
     kind: { type: 'integer', min: 1, max: 65_536 },
-    default: 256,
+    default: 4096,
     placeholder: 'N',
-    description: 'Snapshots that one user may have open. Without authentication, all clients count as one user',
+    description:
+      'Snapshots and long scans that one user may have open. Without authentication, all clients count as one user',
   },
   {
     key: 'max-pinned-mb',

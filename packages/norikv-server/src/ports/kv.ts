@@ -91,8 +91,10 @@ export interface ScanQuery extends ScanSelection {
   readonly forDelete?: boolean | undefined;
   /** The encoded view to read in. */
   readonly view?: Uint8Array | undefined;
-  /** Reads a first page in a new snapshot of `prefix`. */
+  /** Reads a first page at one instant. If a further page is needed, it opens a snapshot of `prefix` for that. */
   readonly openSnapshot?: boolean | undefined;
+  /** With `openSnapshot`: no page follows one that reaches the limit. */
+  readonly limitIsTotal?: boolean | undefined;
   /** See {@link TxnRequest.user}. Set only with `view` or `openSnapshot`. */
   readonly user?: string | undefined;
   /** Set by admission. */

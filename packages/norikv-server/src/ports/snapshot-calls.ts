@@ -7,6 +7,8 @@ export interface Handle {
   readonly id: string;
   readonly user: string;
   readonly implicit?: boolean;
+  /** The caller has asked for `lease`. */
+  readonly trustsLease?: boolean;
 }
 
 /** Names one caller's snapshot to a pinner. */

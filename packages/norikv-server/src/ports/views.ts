@@ -5,7 +5,7 @@
 import type { TxnResult, TxnSuccess } from '../domain/kv/txn.js';
 import type { OpenTransactionView } from '../domain/kv/txn-message.js';
 import type { View } from '../domain/kv/view.js';
-import type { ScanPage, ScanQuery, TxnRequest } from './kv.js';
+import type { ReadConsistency, ScanPage, ScanQuery, TxnRequest } from './kv.js';
 
 interface ViewReader {
   /** Gets `request.txn.reads`, which may be empty. The transaction has no checks or writes. */
@@ -19,6 +19,8 @@ export interface SnapshotOptions {
   readonly implicit?: boolean | undefined;
   /** It has only these keys. Default: all. */
   readonly prefix?: Uint8Array | undefined;
+  /** With `lease`, the leaders may skip their read barriers. */
+  readonly consistency?: ReadConsistency | undefined;
 }
 
 /** Reads at one instant. Each read renews the snapshot, even one without keys. */
@@ -28,6 +30,8 @@ export interface SnapshotViews extends ViewReader {
    * @returns the {@link View.state} of a new view
    */
   open(user: string, deadlineMs: number, options: SnapshotOptions): Promise<Uint8Array>;
+  /** Runs a transaction without writes in the snapshot. */
+  evaluate(view: View, request: TxnRequest): Promise<TxnResult>;
   /** Idempotent. */
   close(view: View, deadlineMs: number): Promise<void>;
 }
@@ -36,6 +40,16 @@ export interface SnapshotViews extends ViewReader {
 export interface TransactionViews extends ViewReader {
   /** Opens a view and gets the reads, if any, in it. The result's `view` is the {@link View.state}. */
   openAndRead(open: OpenTransactionView, request: TxnRequest): Promise<TxnSuccess & { readonly view: Uint8Array }>;
+  /**
+   * Runs a transaction without writes on keys of any groups. Undefined: the keys keep changing, so the caller should use
+   * a snapshot.
+   */
+  readUnchanged(request: TxnRequest): Promise<TxnResult | undefined>;
+  /**
+   * Returns the page that `read` takes from this member's replicas of all groups, if its range has not changed there
+   * since this call. While most pages do change, it seldom calls `read`.
+   */
+  pageIfUnchanged(query: ScanQuery, read: () => Promise<ScanPage | undefined>): Promise<ScanPage | undefined>;
   /**
    * Runs a transaction that has at least one check or write, and no reads. After `NOT_LEADER` it is forwarded
    * to the leader of its home, which is the highest group of its keys.

@@ -13,7 +13,7 @@ import { isDiskFull } from './store.js';
 import type { Served } from './subsystems.js';
 import { NO_PEERS } from './transactions.js';
 
-const PER_USER_DEFAULT = 256;
+const PER_USER_DEFAULT = 4096;
 const PINNED_BYTES_DEFAULT = 4096 * 1024 * 1024;
 /** How often idle snapshots and those that exceed a limit are ended. */
 const SWEEP_INTERVAL_MS = 2_000;

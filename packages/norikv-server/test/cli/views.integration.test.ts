@@ -53,15 +53,18 @@ const open = async (kind: string): Promise<string> => (await send('POST', `/view
 const lastScannedView = (): string => Buffer.from(scans.mock.lastCall[0]).toString('base64url');
 const expectClosed = (view = lastScannedView()) =>
   expect
-    .poll(() => get(`/kv/big:?view=${view}`), { timeout: 10_000 })
+    .poll(() => send('POST', '/txn', { view, reads: [] }), { timeout: 10_000 })
     .toMatchObject({ status: 410, code: 'COMPACTED' });
 
 describe('snapshots over REST', () => {
-  test.each(['json', 'text'])('pages in %s stay in the snapshot, and the last one closes it', async (format) => {
+  test.each([
+    ['json', ''],
+    ['text', '&snapshot=true'],
+  ])('pages in %s stay in the snapshot, and the last one closes it', async (format, option) => {
     const keys = [1, 2, 3, 4, 5].map((n) => `${format}:${n}`);
     await put('old', ...keys);
     let bodies = '';
-    for (let path = `/kv/?prefix=${format}:&limit=2&snapshot=true&format=${format}`; path; ) {
+    for (let path = `/kv/?prefix=${format}:&limit=2${option}&format=${format}`; path; ) {
       await send('HEAD', path);
       const { body, headers } = await get(path);
       bodies += body;
@@ -72,10 +75,48 @@ describe('snapshots over REST', () => {
     await expectClosed();
   });
 
-  test('a count, a HEAD and a failed first page close their snapshot', async () => {
-    await put('', 'count:1', 'count:2');
-    expect(await get('/kv/?prefix=count:&snapshot=true&count=true')).toMatchObject({ count: 2 });
+  test('snapshot=false, a stale scan and a page after a key read current data', async () => {
+    await put('', 'current:1', 'current:2', 'current:3');
+    for (const option of ['snapshot=false', 'consistency=stale_ok', 'after=current:1']) {
+      const { view, next } = await get(`/kv/?prefix=current:&limit=1&${option}`);
+      expect([view, next]).toEqual([undefined, expect.not.stringMatching(/view|snapshot=true/)]);
+    }
+  });
+
+  test('a page that has lost its snapshot names the last key and the way without one', async () => {
+    await put('', 'lost:1', 'lost:2');
+    const { view, next } = await get('/kv/?prefix=lost:&limit=1');
+    await send('DELETE', `/view?view=${view}`);
+    expect(await get(next)).toMatchObject({ status: 410, message: expect.stringMatching(/lost:1.*snapshot=false/) });
+  });
+
+  test('a count of several pages has one instant, and starts again if it loses that', async () => {
+    await put('', 'n:1', 'n:2', 'n:3', 'n:4');
+    const { firstPage } = ViewDispatcher.prototype;
+    const between = [
+      (view) => send('DELETE', `/view?view=${Buffer.from(view).toString('base64url')}`),
+      () =>
+        send('POST', '/txn', {
+          writes: [
+            { type: 'delete', key: 'n:2' },
+            { type: 'put', key: 'n:9', value: '' },
+          ],
+        }),
+    ];
+    // The limit ends a page as the time of a long count would.
+    const short = vi.spyOn(ViewDispatcher.prototype, 'firstPage').mockImplementation(async function (query, context) {
+      const page = await firstPage.call(this, { ...query, limit: 1 }, context);
+      await between.shift()(page.view);
+      return page;
+    });
+    onTestFinished(() => short.mockRestore());
+    expect(await get('/kv/?prefix=n:&after=n:1&count=true')).toMatchObject({ count: 3 });
+    expect(between).toEqual([]);
     await expectClosed();
+  });
+
+  test('a HEAD and a failed first page close their snapshot', async () => {
+    await put('', 'count:1', 'count:2');
     await send('HEAD', '/kv/?prefix=count:&snapshot=true&limit=1');
     await expectClosed();
     expect(await get(`/kv/?prefix=${'x'.repeat(2000)}&snapshot=true`)).toMatchObject({ status: 400 });
@@ -295,22 +336,26 @@ test('norikv scan starts at a key, and continues after one in either direction',
   expect(await Promise.all(flags.map(scan))).toEqual(['cd', 'cd', 'cb', 'abcd']);
 });
 
-describe('--snapshot', () => {
+describe('scan and export', () => {
   const keys = Array.from({ length: 40 }, (_, i) => `big:${10 + i}`);
   const value = 'x'.repeat(150_000);
   beforeAll(() => Promise.all(keys.map((key) => put(value, key))));
 
   /** Resolves when the command has begun to write. It then waits for its reader, with most pages still to come. */
-  const stalled = async (command: string) => {
-    const child = launch([command, '--snapshot', '--prefix', 'big:', '--endpoints', node.rpcAddress]);
+  const stalled = async (command: string, ...flags: string[]) => {
+    scans.mockClear();
+    const child = launch([command, ...flags, '--prefix', 'big:', '--endpoints', node.rpcAddress]);
     onTestFinished(() => void child.kill('SIGKILL'));
     const ended = Promise.all([once(child, 'exit').then(([code]) => code), text(child.stderr)]);
     await once(child.stdout, 'readable');
+    if (!flags.includes('--no-snapshot'))
+      await expect.poll(() => scans.mock.lastCall, { timeout: 10_000 }).toBeDefined();
     return { child, ended };
   };
 
-  test('an export has the keys of its start', async () => {
-    const { child, ended } = await stalled('export');
+  test.each([[[]], [['--snapshot']]])('an export has the keys of its start (%j)', async (flags) => {
+    const { child, ended } = await stalled('export', ...flags);
+    onTestFinished(() => Promise.all([put(value, 'big:49'), send('DELETE', '/kv/big:99')]));
     await put('late', 'big:49', 'big:99');
     const rows = (await text(child.stdout))
       .trim()
@@ -333,11 +378,28 @@ describe('--snapshot', () => {
     await expectClosed();
   });
 
+  test.each(['scan', 'export'])('%s --no-snapshot reads current data', async (command) => {
+    const { child, ended } = await stalled(command, '--no-snapshot');
+    onTestFinished(() => send('DELETE', '/kv/big:99'));
+    await put('late', 'big:99');
+    expect(await text(child.stdout)).toContain('late');
+    expect((await ended)[0]).toBe(0);
+  });
+
+  test('a scan that loses its snapshot names the last key that it has printed, and the flag', async () => {
+    await put('', ...keys.map((key) => `${key}.small`));
+    onTestFinished(() => Promise.all(keys.map((key) => send('DELETE', `/kv/${key}.small`))));
+    const { child, ended } = await stalled('scan');
+    await send('DELETE', `/view?view=${lastScannedView()}`);
+    const [last] = (await text(child.stdout)).slice(0, -1).split('\n').at(-1).split('\t');
+    expect(await ended).toEqual([9, expect.stringMatching(`key "?${last}"?\\. .* with --no-snapshot`)]);
+  });
+
   test('an export that loses its snapshot fails, and its output cannot be imported', async () => {
     const { child, ended } = await stalled('export');
     await send('DELETE', `/view?view=${lastScannedView()}`);
     const input = Buffer.from(await text(child.stdout));
-    expect(await ended).toEqual([9, expect.stringMatching(/COMPACTED: .*The export is incomplete/)]);
+    expect(await ended).toEqual([9, expect.stringMatching(/COMPACTED: .*--no-snapshot.*The export is incomplete/)]);
     const { code, stderr } = await norikv(['import', '-', '--endpoints', node.rpcAddress], { input });
     expect([code, stderr]).toEqual([1, expect.stringContaining('the export that wrote this input has failed')]);
   });

@@ -1,5 +1,6 @@
 // A store on a simulated disk, with the real Raft log and LSM tree, and promise wrappers for its operations.
 
+import { randomBytes } from 'node:crypto';
 import { encryptedFileSystem, systemClock } from 'nori-io';
 import { type KeyStreamRecorder, MemoryFileSystem } from 'nori-io/memory';
 import { inlineExecutor } from 'nori-lsm';
@@ -14,6 +15,7 @@ import { LockService } from '../../src/core/locks/lock-service.js';
 import { Router } from '../../src/core/requests/router.js';
 import { KvService } from '../../src/core/service/kv-service.js';
 import type { Store } from '../../src/core/store/store.js';
+import { TxnViews } from '../../src/core/transact/txn-views.js';
 import { CrossGroupTxns } from '../../src/core/txn/cross-group-txns.js';
 import { evenRanges, type GroupId, SHARD_COUNT } from '../../src/domain/cluster/groups.js';
 import type { Version } from '../../src/domain/kv/version.js';
@@ -174,7 +176,18 @@ const serviceOf = async (store: Store, clock: StoreEnvironment['clock'], groupCo
   const forwarder = new RequestForwarder(service, clock, noopMeter);
   const alone = { peers: ALONE, leaders: locatorOf(ALONE, store.log, clock), remote: unused };
   const txns = new CrossGroupTxns({ store, clock, meter: noopMeter, ...alone });
+  const transactionViews = new TxnViews({
+    store,
+    clock,
+    meter: noopMeter,
+    ...alone,
+    router,
+    txns,
+    forwarder,
+    randomBytes,
+  });
   service.open({
+    transactionViews,
     crossGroup: txns,
     forwardTxn: (request) => forwarder.txn(request),
     router,

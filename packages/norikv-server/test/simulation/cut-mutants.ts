@@ -76,7 +76,7 @@ export const CUT_MUTANTS: readonly WorldMutant[] = [
     ...cutMutant(
       'cut-no-lease',
       'A deposed leader confirms the cut of a snapshot (rule 20).',
-      freezes('participant.withoutNewerLeader(unchanged)', 'unchanged'),
+      freezes('participant.withoutNewerLeader(unchanged, consistency)', 'unchanged'),
     ),
   },
   cutMutant(

@@ -4,6 +4,7 @@ import { type DirectedMutant, directed, patch, testsOf } from './mutant.js';
 const snapshots = testsOf('wiring/snapshots.integration');
 const waits = testsOf('wiring/snapshot-waits.integration');
 const prefixes = testsOf('wiring/snapshot-prefixes.integration');
+const instant = testsOf('wiring/instant-reads.integration');
 
 export const DIRECTED_SNAPSHOT_MUTANTS: readonly DirectedMutant[] = [
   directed(
@@ -28,7 +29,7 @@ export const DIRECTED_SNAPSHOT_MUTANTS: readonly DirectedMutant[] = [
     'snapshot-of-a-deposed-leader',
     snapshots('may have been replaced'),
     'A leader confirms a cut without a lease or barrier.',
-    patch('core/snapshots/commit-freezes', 'participant.withoutNewerLeader(unchanged)', 'unchanged'),
+    patch('core/snapshots/commit-freezes', 'participant.withoutNewerLeader(unchanged, consistency)', 'unchanged'),
   ),
   directed(
     'snapshot-before-apply',
@@ -172,7 +173,7 @@ export const DIRECTED_SNAPSHOT_MUTANTS: readonly DirectedMutant[] = [
     'prefix-of-a-deposed-leader',
     prefixes('may have been replaced'),
     'A leader pins without a lease or barrier.',
-    patch('core/snapshots/prefix-pins', '!store.reads.withoutBarrier()(group)', 'false'),
+    patch('core/snapshots/prefix-pins', 'await store.reads.barrier(group);', ';'),
   ),
   directed(
     'prefix-at-an-old-time',
@@ -203,5 +204,53 @@ export const DIRECTED_SNAPSHOT_MUTANTS: readonly DirectedMutant[] = [
     prefixes('within the limit'),
     'Snapshots of a hash tag are not counted.',
     patch('core/snapshots/prefix-pins', 'cuts.makeRoom(handle.user, 0)', 'undefined'),
+  ),
+  directed(
+    'page-without-validation',
+    instant('a write without an earlier one'),
+    'A page of several groups is returned although its range has changed.',
+    patch('core/transact/unchanged-pages', 'return hasChanged ? undefined : page;', 'return page;'),
+  ),
+  directed(
+    'page-ignores-expiries',
+    instant('an expiry without an earlier write'),
+    'A page of several groups is returned although a key has expired.',
+    patch('core/transact/change-detector', ' && !range.groups.some(mayExpire)', ''),
+  ),
+  directed(
+    'page-with-remote-parts',
+    instant('another node has served'),
+    'A page is validated on replicas that it has not read.',
+    patch('core/scan/scan', 'page.onRemote?.();', ';'),
+  ),
+  directed(
+    'page-before-apply',
+    instant('while its barrier runs'),
+    'A leader reads before it has applied what is committed.',
+    patch('core/scan/instant-page', ' && applied.index === history.commitIndex(group)', ''),
+  ),
+  directed(
+    'page-of-an-old-term',
+    instant('under another leader'),
+    'A page that was read before a barrier outlives its term.',
+    patch('core/scan/instant-page', 'store.log.leaderTerm(group) !== term', 'false'),
+  ),
+  directed(
+    'page-without-barrier',
+    instant('has been cut off'),
+    'A page of one group is not confirmed.',
+    patch('core/scan/instant-page', '[store.reads.barrier(group), read()]', '[undefined, read()]'),
+  ),
+  directed(
+    'txn-ignores-checked-keys',
+    instant('the keys of its checks too'),
+    'A read-only transaction validates only its reads.',
+    patch('core/transact/txn-views', 'hasChecks ? [...', 'false ? [...'),
+  ),
+  directed(
+    'txn-without-validation',
+    instant('under constant transfers'),
+    'A read-only transaction over several groups is not validated.',
+    patch('core/transact/txn-views', 'cause === undefined && ranges.length > 0', 'false'),
   ),
 ];

@@ -182,7 +182,7 @@ export const TXN_VIEW_MUTANTS: readonly DirectedMutant[] = [
     views('no mixed state'),
     'A get is validated only at the commit.',
     patch(VIEWS, 'return cause ?? verdict;', 'return verdict;'),
-    patch(VIEWS, '?.cause ?? verdict;', ', verdict;'),
+    patch(VIEWS, 'cause === undefined && ranges.length > 0', 'false'),
   ),
   directed(
     'check-first',

@@ -7,14 +7,16 @@ export const GROUPS = [1, 2, 3];
 
 export class SnapshotCluster extends VirtualCluster {
   running: string[] = [];
+  /** With which snapshots are opened. */
+  consistency: 'lease' | undefined;
 
-  static async launch(leaderPlacement, size = 3, config = {}) {
-    const cluster = new SnapshotCluster(size, GROUPS.length, { leaderPlacement, ...config });
+  static async launch(leaderPlacement, size = 3, config = {}, groups = GROUPS) {
+    const cluster = new SnapshotCluster(size, groups.length, { leaderPlacement, ...config });
     await cluster.bootstrap();
     cluster.running = Object.keys(cluster.nodes);
     // No group has been used yet.
     await cluster.end(await cluster.open());
-    const leaders = () => new Set(GROUPS.map(cluster.leaderOf));
+    const leaders = () => new Set(groups.map(cluster.leaderOf));
     const wanted = leaderPlacement === 'spread' ? Math.min(size, 3) : 1;
     await cluster.until(() => leaders().size === wanted && !leaders().has(undefined));
     await cluster.pass(500);
@@ -81,7 +83,8 @@ export class SnapshotCluster extends VirtualCluster {
 
   call = (fields, via = this.running[0], user?) =>
     this.nodes[via].forwarder.txn(requestOf({}, { txn: { ...txnOf({}), ...fields }, user }));
-  opening = async (via?, user?) => (await this.call({ openView: 'snapshot' }, via, user)).view;
+  opening = async (via?, user?) =>
+    (await this.call({ openView: 'snapshot', consistency: this.consistency }, via, user)).view;
 
   /** The first read of a scan that has a snapshot of its own. Returns the view. */
   async list(via?, user?) {
@@ -91,7 +94,8 @@ export class SnapshotCluster extends VirtualCluster {
   }
 
   openingOf = async (prefix, via?, user?) =>
-    (await this.call({ openView: 'snapshot', snapshotPrefix: utf8(prefix) }, via, user)).view;
+    (await this.call({ openView: 'snapshot', snapshotPrefix: utf8(prefix), consistency: this.consistency }, via, user))
+      .view;
   openOf = (prefix, via?, user?) => this.settle(this.openingOf(prefix, via, user));
   openAndClose = async (via?) => this.call({ view: await this.opening(via), closeView: true }, via);
   open = (via?, user?) => this.settle(this.opening(via, user));
@@ -105,7 +109,7 @@ export class SnapshotCluster extends VirtualCluster {
 
   page(options, via = this.running[0]) {
     const range = { prefix: utf8(''), reverse: false, startExclusive: false, endInclusive: false };
-    const rest = { limit: 0, token: utf8(''), consistency: 'lease', maxStalenessMs: 0 };
+    const rest = { limit: 0, token: utf8(''), consistency: 'linearizable', maxStalenessMs: 0 };
     return this.nodes[via].forwarder.scan({ ...range, ...rest, deadlineMs: Number.POSITIVE_INFINITY, ...options });
   }
 

@@ -119,6 +119,7 @@ test('it waits for a prepared write in the prefix, and for no other lock or vali
   void transact(c.nodes.n1.forwarder, txn);
   await c.storeOf(leader).validations.enter();
   await c.until(() => c.storeOf(leader).tableOf(2).hasLocks, 5);
+  c.consistency = 'lease';
   expect(await c.time(() => c.openingOf(prefix, leader))).toBe(0);
   decide();
   await c.pass(50);

@@ -35,19 +35,27 @@ afterEach(() => {
   vi.restoreAllMocks();
 });
 
-test('an idle cluster opens one snapshot after the other in two round trips, and one of a hash tag in none', async () => {
-  await launch();
-  const [coordinator, leader] = [c.leaderOf(1), c.leaderOf(2)];
-  const before = delaysMs();
-  for (let i = 0; i < 3; i++) expect(await roundTripsOf(() => c.openAndClose(coordinator))).toBe(2);
-  expect(await roundTripsOf(() => c.openAndClose(leader))).toBe(3);
-  await c.pass(5000);
-  expect(await roundTripsOf(() => c.openAndClose(coordinator))).toBe(2);
-  expect(await roundTripsOf(() => c.openingOf(c.tagIn(2), leader))).toBe(0);
-  expect(await roundTripsOf(() => c.openingOf(c.tagIn(2), coordinator))).toBe(1);
-  expect(await roundTripsOf(() => c.page({ prefix: utf8(c.tagIn(2)), openSnapshot: true }, leader))).toBe(0);
-  expect(delaysMs()).toEqual(before);
-});
+test.each([
+  [undefined, 1],
+  ['lease', 0],
+])(
+  'an idle cluster opens a snapshot in two round trips, and one of a hash tag in none, beside a barrier (%s)',
+  async (consistency, barrier) => {
+    await launch();
+    c.consistency = consistency;
+    const [coordinator, leader] = [c.leaderOf(1), c.leaderOf(2)];
+    const before = delaysMs();
+    for (let i = 0; i < 3; i++) expect(await roundTripsOf(() => c.openAndClose(coordinator))).toBe(2 + barrier);
+    expect(await roundTripsOf(() => c.openAndClose(leader))).toBe(3 + barrier);
+    await c.pass(5000);
+    expect(await roundTripsOf(() => c.openAndClose(coordinator))).toBe(2 + barrier);
+    expect(await roundTripsOf(() => c.openingOf(c.tagIn(2), leader))).toBe(barrier);
+    expect(await roundTripsOf(() => c.openingOf(c.tagIn(2), coordinator))).toBe(1 + barrier);
+    const page = { prefix: utf8(c.tagIn(2)), openSnapshot: true, ...(consistency && { consistency }) };
+    expect(await roundTripsOf(() => c.page(page, leader))).toBe(barrier);
+    expect(delaysMs()).toEqual(before);
+  },
+);
 
 test('keys that expire add up to two round trips', async () => {
   await launch();
@@ -55,7 +63,7 @@ test('keys that expire add up to two round trips', async () => {
   await c.write(keys.map((key, at) => putOf(key, 'x', 300 + 100 * (at % 20))));
   const counts = [];
   for (let i = 0; i < 2; i++) counts.push(await c.pass(700).then(() => roundTripsOf(() => c.opening(c.leaderOf(1)))));
-  expect(Math.max(...counts)).toBeLessThanOrEqual(4);
+  expect(Math.max(...counts)).toBeLessThanOrEqual(5);
 });
 
 test('under puts, snapshots follow each other within 11 round trips, and delay commits for a tenth of the time', async () => {

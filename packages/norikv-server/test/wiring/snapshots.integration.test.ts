@@ -408,14 +408,19 @@ describe('limits', () => {
     await expect(c.scan(abandoned)).rejects.toMatchObject(failure('COMPACTED', 'not read for 60 s'));
   });
 
-  test('a low disk ends a snapshot once it keeps anything from being reclaimed', async () => {
+  test('a full disk ends an outdated snapshot unless it is being read, and a nearly full one does not', async () => {
     await launch('spread', 1);
-    const old = await c.open();
+    const [idle, running] = [await c.open(), await c.open()];
     await c.set(KEYS, 'new');
     const current = await c.open();
-    await c.pass(1000);
-    sweep('n1', { diskBytes: 1e9, diskFreeBytes: 5e7 });
-    await expect(c.scan(old)).rejects.toMatchObject(failure('COMPACTED', 'disk space is low'));
+    await c.pass(4000);
+    const low = { diskBytes: 1e9, diskFreeBytes: 1e6 };
+    sweep('n1', low);
+    expect(c.openCounts()).toEqual([3]);
+    await c.get(running, ['a10']);
+    c.nodes.n1.parts.snapshots.sweep(low, true);
+    await expect(c.scan(idle)).rejects.toMatchObject(failure('COMPACTED', 'disk space is low'));
+    expect(await c.scan(running)).toEqual(OLD);
     expect(await c.get(current, ['a10'])).toEqual(['new']);
   });
 
@@ -427,6 +432,18 @@ describe('limits', () => {
     await c.settle(c.storeOf('n1').storage.flush());
     await c.pass(1000);
   };
+
+  test('a snapshot ends once it keeps more than half of the free space', async () => {
+    await launch('spread', 1);
+    await fill();
+    const view = await c.open();
+    for (let i = 0; i < 2; i++) await fill();
+    const { pinnedBytes } = sweep('n1');
+    sweep('n1', { diskBytes: 1e9, diskFreeBytes: 2.1 * pinnedBytes });
+    await c.get(view, ['a10']);
+    sweep('n1', { diskBytes: 1e9, diskFreeBytes: 1.9 * pinnedBytes });
+    await expect(c.scan(view)).rejects.toMatchObject(failure('COMPACTED', 'disk space is low'));
+  });
 
   test('the oldest snapshot ends at the limit of pinned space', async () => {
     await launch('spread', 1, { maxPinnedBytes: 900_000 });

@@ -10,7 +10,9 @@ import type { IncomingMessage, ServerResponse } from 'node:http';
 import { hashTagOf, LIMITS } from 'norikv-protocol';
 import { keyProblem, viewFreshnessProblem } from '../../core/requests/validation.js';
 import { coveredRange } from '../../core/scan/covered-range.js';
-import { decodeToken, encodeToken, NO_TOKEN } from '../../core/scan/scan-range.js';
+import { decodeToken, encodeToken, NO_TOKEN, rangeOf } from '../../core/scan/scan-range.js';
+import { isSnapshotLoss } from '../../core/service/view-dispatcher.js';
+import { displayKey } from '../../domain/display-text.js';
 import { NodeError } from '../../domain/node-error.js';
 import type { ScanPage, ScanQuery } from '../../ports/kv.js';
 import type { SingleOperations } from '../requests/single-operation.js';
@@ -24,6 +26,8 @@ import type { RouteContext } from './route-context.js';
 import { KEY_ROUTE, KEYS_ROUTE } from './routes.js';
 import { formatView, parseView } from './view-text.js';
 
+/** How often a count or a first page is read if it keeps losing its snapshot. */
+const ATTEMPTS_MAX = 3;
 const NO_BYTES = new Uint8Array(0);
 const SWITCH = ['true', 'false'] as const;
 const FORMATS = ['json', 'text'] as const;
@@ -111,12 +115,51 @@ const countKeys = async (pages: AsyncIterable<ScanPage>): Promise<ScanPage> => {
   return { entries: [], nextToken: NO_TOKEN, count: total };
 };
 
+type Read = (query: ScanQuery) => Promise<ScanPage>;
+
+/** The same keys without a token, which a first page cannot have. */
+const asFirstPage = (query: ScanQuery): ScanQuery => {
+  if (query.token.length === 0) return query;
+  const { lower, lowerExclusive, upper, upperExclusive } = rangeOf(query);
+  const bounds = { start: lower, startExclusive: lowerExclusive, end: upper, endInclusive: !upperExclusive };
+  return { ...query, ...bounds, token: NO_TOKEN };
+};
+
+/**
+ * A count, or the first page of a scan, at one instant. The node opens a snapshot only if one of its pages is not enough.
+ * Nothing has been sent yet, so the loss of that snapshot starts the read again.
+ * @param read reads the rest of a count, or what follows an empty page
+ */
+const readFromStart = async (
+  query: ScanQuery,
+  operations: SingleOperations,
+  timeoutMs: number,
+  read: Read,
+): Promise<ScanPage> => {
+  for (let attempt = 1; ; attempt++) {
+    const deadlineMs = query.countOnly ? operations.deadline(timeoutMs) : query.deadlineMs;
+    const first = await operations.scan({ ...asFirstPage(query), deadlineMs, openSnapshot: true });
+    const { view } = first;
+    if (view === undefined || first.entries.length > 0) return first;
+    let isKept = false;
+    try {
+      const rest = await read({ ...query, view, token: first.nextToken });
+      isKept = rest.nextToken.length > 0 && !query.signal?.aborted;
+      return { ...rest, view, count: (first.count ?? 0) + (rest.count ?? 0) };
+    } catch (error) {
+      if (attempt === ATTEMPTS_MAX || !isSnapshotLoss(error)) throw error;
+    } finally {
+      if (!isKept) void operations.abandonView(view);
+    }
+  }
+};
+
 /** `snapshot=true`: the first page opens a snapshot, the following ones name it, and the last one closes it. */
 const readSnapshot = async (
   response: ServerResponse,
   query: ScanQuery,
   operations: SingleOperations,
-  read: (query: ScanQuery) => Promise<ScanPage>,
+  read: Read,
 ): Promise<ScanPage> => {
   const problem = viewFreshnessProblem(query);
   if (problem !== undefined) throw problem;
@@ -127,14 +170,13 @@ const readSnapshot = async (
       'after with snapshot=true needs the view of the previous page: follow next, or use start to begin a new scan',
     );
   }
-  const hasTag = hashTagOf(query.prefix) !== query.prefix;
-  if (isFirst && hasTag && !query.countOnly) {
-    // A view that reaches the caller must serve any key, so one of a single group does only for a single page.
+  if (isFirst && hashTagOf(query.prefix) !== query.prefix) {
+    // This view must serve any key, so one of a single group does only for a single page.
     const page = await operations.scan({ ...query, openSnapshot: true });
     if (page.view === undefined) return page;
     void operations.abandonView(page.view);
   }
-  const options = { implicit: true, prefix: hasTag && query.countOnly ? query.prefix : undefined };
+  const options = { implicit: true, consistency: query.consistency === 'lease' ? 'lease' : undefined } as const;
   const view =
     query.view ?? (await operations.openView('snapshot', query.deadlineMs, disconnectSignal(response), options));
   // A later page may be requested again after a failure or a HEAD. Nobody continues from such a first page.
@@ -146,6 +188,18 @@ const readSnapshot = async (
   } finally {
     if (isDone) void operations.abandonView(view);
   }
+};
+
+/** Adds to the loss of a snapshot how far the scan has come, and how to do without one. */
+const explainLoss = (error: unknown, { token, countOnly }: ScanQuery): never => {
+  const isLaterPage = token.length > 0 && !countOnly;
+  if (!isSnapshotLoss(error) || (!isLaterPage && error.code !== 'COMPACTED')) throw error;
+  const advice = isLaterPage
+    ? `The scan's last key was ${displayKey(decodeToken(token))}. To continue in current data, pass it as after, ` +
+      'with snapshot=false and without view.'
+    : 'To read current data instead, pass snapshot=false.';
+  const { code, message, retryAfterMs } = error;
+  throw new NodeError(code, `${message} ${advice}`, { cause: error, retryAfterMs });
 };
 
 /** Serves one page, or a count. @throws NodeError */
@@ -200,7 +254,16 @@ export const sendScan = async (
     each.countOnly
       ? countKeys(allPages(response, each, context, timeoutMs))
       : firstNonEmptyPage(operations, each, timeoutMs);
-  const page = await (isOn('snapshot') ? readSnapshot(response, scan, operations, read) : read(scan));
+  // By default, only a count or a first page needs an instant of its own. Nobody continues from a HEAD.
+  const isStart = scan.countOnly || (after === undefined && request.method !== 'HEAD');
+  const isInstant = query.has('snapshot')
+    ? isOn('snapshot')
+    : isStart && scan.view === undefined && viewFreshnessProblem(scan) === undefined;
+  const readInstant = (): Promise<ScanPage> =>
+    query.has('snapshot') && (scan.view !== undefined || !scan.countOnly)
+      ? readSnapshot(response, scan, operations, read)
+      : readFromStart(scan, operations, timeoutMs, read);
+  const page = await (isInstant ? readInstant().catch((error) => explainLoss(error, scan)) : read(scan));
   // A page of the node covers only its own part of what `read` has joined.
   const covered = scan.view && rangeJson(coveredRange(scan, page.nextToken));
   if (scan.countOnly) {
@@ -211,7 +274,8 @@ export const sendScan = async (
   }
   const last = page.nextToken.length === 0 ? undefined : decodeToken(page.nextToken);
   const view = page.view && formatView(page.view);
-  const next = last && nextPage(view && !scan.view ? `${search}&view=${view}` : search, last);
+  const inSnapshot = query.has('snapshot') ? '' : '&snapshot=true';
+  const next = last && nextPage(view && !scan.view ? `${search}${inSnapshot}&view=${view}` : search, last);
   if (next !== undefined) response.setHeader('link', `<${next}>; rel="next"`);
   const more = last === undefined ? { covered } : { ...bytesField('after', last), next, view, covered };
   const body = format === 'json' ? toJson(page, keysOnly, more) : toLines(page, keysOnly);

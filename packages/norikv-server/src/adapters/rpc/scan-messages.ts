@@ -25,6 +25,7 @@ export const toScanQuery = (request: ScanFields, deadlineMs: number, signal: Sca
   forDelete: request.forDelete,
   view: request.view.length > 0 ? request.view : undefined,
   openSnapshot: request.openSnapshot,
+  limitIsTotal: request.limitIsTotal,
   deadlineMs,
   signal,
 });

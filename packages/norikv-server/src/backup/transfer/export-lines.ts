@@ -28,14 +28,22 @@ export const exportLines = async (
 ): Promise<number> => {
   let count = 0;
   let chunk = '';
-  for await (const entry of entries) {
-    chunk += lineOf(entry);
-    count++;
-    if (chunk.length < CHUNK_CHARS) continue;
-    await write(escapeFragile(chunk));
+  const flush = (): Promise<void> => {
+    const text = escapeFragile(chunk);
     chunk = '';
-    onProgress(count);
+    return write(text);
+  };
+  try {
+    for await (const entry of entries) {
+      chunk += lineOf(entry);
+      count++;
+      if (chunk.length < CHUNK_CHARS) continue;
+      await flush();
+      onProgress(count);
+    }
+  } finally {
+    // The error of a scan names its last key, so that key must have been written.
+    if (chunk !== '') await flush();
   }
-  if (chunk !== '') await write(escapeFragile(chunk));
   return count;
 };

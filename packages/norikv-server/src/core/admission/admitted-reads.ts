@@ -17,6 +17,8 @@ interface Read<Result> {
   /** @param free gives the reservation back early */
   run(free: () => void): Promise<Result>;
   sizeOf(result: Result): number;
+  /** Releases what a result holds on the node, before the read is repeated. */
+  discard?(result: Result): void;
 }
 
 const pageBytes = ({ entries }: ScanPage): number => {
@@ -78,8 +80,10 @@ const admit = async <Result>(account: Account, read: Read<Result>): Promise<Resu
   }
   const bytes = read.sizeOf(result);
   account.pageBytes = nextEstimate(account.pageBytes, bytes);
+  if (account.endRead(reserved, bytes, read.canRepeat)) return result;
+  read.discard?.(result);
   // A loop would keep the discarded result in memory while the next attempt waits for room. A new call does not.
-  return account.endRead(reserved, bytes, read.canRepeat) ? result : admit(account, { ...read, bytes });
+  return admit(account, { ...read, bytes });
 };
 
 /** @throws NodeError */
@@ -87,16 +91,20 @@ export const admitScan = (account: Account, node: KvOperations, given: ScanQuery
   const { holder } = account;
   const query = holder === undefined ? given : { ...given, holder };
   if (query.countOnly) return node.scan(query);
-  const { deadlineMs, openSnapshot } = query;
-  const bytes = openSnapshot
-    ? LIMITS.scanPageBytesMax
-    : 2 * ENTRY_BYTES * Math.min(query.limit || 0, LIMITS.scanLimitMax);
+  const { deadlineMs } = query;
+  const bytes = 2 * ENTRY_BYTES * Math.min(query.limit || 0, LIMITS.scanLimitMax);
+  const discard = ({ view }: ScanPage): void => {
+    if (view === undefined) return;
+    const txn = { checks: [], reads: [], writes: [], view, closeView: true };
+    node.txn({ txn, identity: undefined, deadlineMs, cancelled: false }).catch(() => {});
+  };
   return admit(account, {
     deadlineMs,
     bytes,
-    canRepeat: !openSnapshot,
+    canRepeat: true,
     run: () => node.scan(query),
     sizeOf: pageBytes,
+    discard,
   });
 };
 

@@ -1,5 +1,6 @@
 import type { Clock, TimerHandle } from 'nori-io';
 import { type GroupId, groupIdAt, SHARD_COUNT } from '../../domain/cluster/groups.js';
+import type { LeaderConsistency } from '../../domain/kv/read.js';
 import { NodeError } from '../../domain/node-error.js';
 import { type CutStep, decodeCutStep, encodeLogEnds, type LogEnd } from '../../domain/peer-calls/cut-step.js';
 import { ELECTION_MS } from '../../domain/timing.js';
@@ -135,9 +136,9 @@ export class CutParticipant {
     return current.filter((end) => this.#isApplied(end));
   }
 
-  /** The check of a linearizable read: a read barrier. */
-  async withoutNewerLeader(ends: readonly LogEnd[]): Promise<LogEnd[]> {
-    const needsNoBarrier = this.#store.reads.withoutBarrier();
+  /** The check of a linearizable read: a read barrier, which `lease` may skip. */
+  async withoutNewerLeader(ends: readonly LogEnd[], consistency?: LeaderConsistency): Promise<LogEnd[]> {
+    const needsNoBarrier = this.#store.reads.withoutBarrier(consistency);
     const current: LogEnd[] = [];
     const checks = ends.map(async (end) => {
       if (!needsNoBarrier(end.group)) await this.#log.readBarrier(end.group);

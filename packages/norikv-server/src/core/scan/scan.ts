@@ -59,7 +59,7 @@ export const scanContextOf = <Context extends CoordinatorContext & SharedByUsers
 });
 
 /** What the steps of one page share. */
-interface PageContext {
+export interface PageContext {
   readonly context: ScanContext;
   readonly query: ScanQuery;
   readonly range: ScanRange;
@@ -67,6 +67,12 @@ interface PageContext {
   readonly slicer: ScanSlicer;
   /** Set once the scan has a slot. */
   readonly admission?: ScanAdmission;
+  /** For the local groups. Default: {@link SHARED_SKIP_BUDGET}. */
+  readonly skipBudget?: SkipBudget;
+  /** Whether the page has one group, which it must show at a single instant. Default: false. */
+  readonly isInstant?: boolean;
+  /** Called if the page has a group that this member does not read itself. */
+  readonly onRemote?: () => void;
 }
 
 /** What lets this node read groups that other nodes lead. */
@@ -117,16 +123,22 @@ const LEADERS_ONLY: Replicas = { indexes: [], delegations: new Map() };
  * `NOT_LEADER` if the keys are in one shard whose group another node leads; `CORRUPTION` if it needs data that no replica can read
  */
 export const scanPage = async (query: ScanQuery, context: ScanContext): Promise<ScanPage> => {
+  const page = pageContextOf(query, context);
+  return pageOf(await readAroundDamage(context.store, () => execute(planScan(query, context), page)), page.shape);
+};
+
+/** @throws NodeError `INVALID_ARGUMENT`, `DEADLINE_EXCEEDED`, `CANCELLED` */
+export const pageContextOf = (query: ScanQuery, context: ScanContext): PageContext => {
   const problem = freshnessProblem(query.consistency, query.maxStalenessMs);
   if (problem !== undefined) throw problem;
   const shape = shapeOf(query);
   const range = rangeOf(query);
   const page = { context, query, range, shape, slicer: new ScanSlicer(query, context.clock) };
   page.slicer.check();
-  return pageOf(await readAroundDamage(context.store, () => execute(planScan(query, context), page)), shape);
+  return page;
 };
 
-const execute = (plan: ScanPlan, page: PageContext): Promise<Merged> => {
+export const execute = (plan: ScanPlan, page: PageContext): Promise<Merged> => {
   const { query, context } = page;
   const { admission, followerReads, allGroups } = context;
   switch (plan.kind) {
@@ -209,9 +221,13 @@ const readGroups = async (
     if (failure !== undefined) gathering.noteFailure(failure);
     // A replica may have been removed during the wait.
     const followed = followable(store, usable);
+    const local = [...readable, ...followed.map(({ group }) => group)].filter((group) => coverage.serve(group));
+    if (local.length < groups.length) page.onRemote?.();
+    // A follower cannot wait for a lock. It leaves such a page to the leader.
+    const isInstant = page.isInstant === true && readable.length === 1;
     merged = await readMerged(
-      [...readable, ...followed.map(({ group }) => group)].filter((group) => coverage.serve(group)),
-      readOf(page, SHARED_SKIP_BUDGET, followed),
+      local,
+      { ...readOf(page, page.skipBudget ?? SHARED_SKIP_BUDGET, followed), isInstant },
       () => {
         const afterMs =
           page.admission && coverage.openCount > 0 ? blockedAfterMs(store, coverage.open, range) : undefined;
@@ -228,7 +244,7 @@ const readGroups = async (
   return isShort && !asksWhole && limit <= SMALL_PAGE_MAX ? readGroups(groups, page, replicas, true) : merged;
 };
 
-const readOf = (
+export const readOf = (
   { query, range, shape, slicer, admission, context: { store, clock } }: PageContext,
   skipBudget: SkipBudget,
   followed: readonly ReadIndex[] = [],

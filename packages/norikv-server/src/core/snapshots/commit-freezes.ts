@@ -234,7 +234,8 @@ export class CommitFreezes {
     const { pin, gatedMs = 0 } = attempt;
     const unchanged = positions.filter((position) => this.#isUnchanged(pin, position, positions.length === groupCount));
     // A lease counts only while all that is committed is applied, so it is tested before the freeze ends.
-    const leading = participant.withoutNewerLeader(unchanged);
+    const consistency = handles.every(({ trustsLease }) => trustsLease) ? 'lease' : 'linearizable';
+    const leading = participant.withoutNewerLeader(unchanged, consistency);
     this.#end(cut);
     // The cooldown is also at least as long as new range validations had to wait for the running ones to end.
     const restMs = Math.max(gatedMs, this.#budget.cooldownMs(clock.monotonic(), attempt.delayMs ?? 0));

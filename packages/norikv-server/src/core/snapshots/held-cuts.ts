@@ -22,6 +22,8 @@ import { checkKeysIn, checkRangeIn } from './prefix-checks.js';
 const IDLE_MS = LIMITS.snapshotIdleMsMax;
 /** Low disk space does not end a snapshot younger than this, so that short reads keep working. */
 const LOW_DISK_GRACE_MS = 1_000;
+/** The share of the free space that snapshots may keep. */
+const FREE_SHARE_MAX = 0.5;
 /** How often reads renew a snapshot on the pinners whose keys they do not need. */
 export const RENEW_MS = 2_000;
 const OVERRIDE_BYTES = 128;
@@ -336,7 +338,10 @@ export class HeldCuts {
     for (const handleId of cut.handles.keys()) this.#end(cut, handleId, reason);
   }
 
-  /** Ends the abandoned snapshots, and the oldest ones while they take too much space. */
+  /**
+   * Ends the abandoned snapshots, and the oldest ones while they take too much space. A full disk spares those that are
+   * being read, because an export may be the operator's first step.
+   */
   sweep(disk: DiskSpace): SnapshotHealth {
     const { clock, nowMs, pinnedBytesMax } = this.#deps;
     const atMs = clock.monotonic();
@@ -344,9 +349,11 @@ export class HeldCuts {
       for (const [id, { readMs }] of cut.handles) if (atMs - readMs > IDLE_MS + RENEW_MS) this.#end(cut, id, 'idle');
     }
     for (const cut of this.#cuts.values()) {
-      const reason = this.excessOf(cut.state, disk);
-      if (reason === undefined || (reason === 'disk' && atMs - cut.openedMs < LOW_DISK_GRACE_MS)) break;
-      this.#evict(cut, reason);
+      const isRunning = [...cut.handles.values()].some(({ readMs }) => atMs - readMs < RUNNING_GRACE_MS);
+      const reason = this.excessOf(cut.state, { ...disk, isFull: disk.isFull && !isRunning });
+      if (reason === 'disk' && atMs - cut.openedMs < LOW_DISK_GRACE_MS) break;
+      if (reason !== undefined) this.#evict(cut, reason);
+      else if (!disk.isFull) break;
     }
     // A count that has drifted would refuse snapshots permanently.
     globalThis.NORI_CHECKS &&
@@ -364,13 +371,13 @@ export class HeldCuts {
     return { oldestMs, pinnedBytes, pinnedBytesMax, endedBecause, hasRefused: atMs - this.#refusedMs < REPORTED_MS };
   }
 
-  /** The limit that a pin exceeds. If nothing was written since the pin, it costs no space and survives a low disk. */
-  excessOf(state: PinnedState, { isLow, freeBytes }: DiskSpace): 'space' | 'disk' | undefined {
+  /** The limit that a pin exceeds. On a full disk, any later delete may be waiting for the pin to free its space. */
+  excessOf(state: PinnedState, { isFull, freeBytes }: DiskSpace): 'space' | 'disk' | undefined {
     const { clock, nowMs, pinnedBytesMax } = this.#deps;
     const bytes = state.retainedBytes(nowMs());
     const isReclaiming = this.#eviction !== undefined && clock.monotonic() - this.#eviction.atMs < RECLAIM_MS;
     if (bytes > (isReclaiming ? 2 : 1) * pinnedBytesMax) return 'space';
-    return bytes > freeBytes || (isLow && (bytes > 0 || state.isOutdated)) ? 'disk' : undefined;
+    return bytes > FREE_SHARE_MAX * freeBytes || (isFull && (bytes > 0 || state.isOutdated)) ? 'disk' : undefined;
   }
 
   /** Ends a cut for all its callers. */
@@ -385,7 +392,8 @@ export class HeldCuts {
 }
 
 export interface DiskSpace {
-  readonly isLow: boolean;
+  /** The node refuses writes for lack of space. */
+  readonly isFull: boolean;
   /** Infinity: unknown. */
   readonly freeBytes: number;
 }

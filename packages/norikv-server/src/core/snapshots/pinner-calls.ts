@@ -1,5 +1,6 @@
 import type { Clock } from 'nori-io';
 import { type GroupId, groupIndexOf } from '../../domain/cluster/groups.js';
+import { NO_VALUE } from '../../domain/kv/read.js';
 import { asNodeError, NodeError } from '../../domain/node-error.js';
 import type { SnapshotMember, SnapshotMembers, SnapshotView } from '../../ports/snapshot-calls.js';
 import type { StoredValue } from '../../ports/stored-value.js';
@@ -96,6 +97,17 @@ export class PinnerCalls {
       for (const [at, value] of values.entries()) found[positions[at]!] = value;
     });
     await Promise.all(calls);
+    return found;
+  }
+
+  /** Like {@link PinnerCalls.get}, for keys whose values are dropped and so may have any size. @throws NodeError */
+  async getVersions(view: SnapshotView, keys: readonly Uint8Array[], deadlineMs: number): Promise<StoredValue[]> {
+    const found = new Array<StoredValue>(keys.length);
+    for (let missing = [...keys.keys()]; missing.length > 0; missing = missing.filter((at) => !found[at])) {
+      const some = missing.map((at) => keys[at]!);
+      for (const [at, stored] of (await this.get(view, some, deadlineMs)).entries())
+        if (stored !== undefined) found[missing[at]!] = { ...stored, value: NO_VALUE };
+    }
     return found;
   }
 

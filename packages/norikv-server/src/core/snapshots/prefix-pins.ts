@@ -28,7 +28,7 @@ export interface PrefixPinDependencies {
  * Opens the snapshot of a prefix with a whole hash tag, on the leader of its group (docs/rules.md, 20). It is a
  * linearizable read of that range, so it freezes no commit and asks no other group:
  *
- *  1. Confirm the leadership, by the lease or a read barrier.
+ *  1. Confirm the leadership, by a read barrier, or by the lease if the caller has asked for that.
  *  2. Commit the group's time if a key may have expired.
  *  3. Pin the state at a moment when no key of the prefix has an exclusive lock. Later prepares queue behind this wait.
  *
@@ -43,7 +43,8 @@ export const pinPrefix = async (deps: PrefixPinDependencies, request: PinRequest
   const group = router.groupOfPrefix(prefix);
   if (group === undefined) throw new NodeError('INVALID_ARGUMENT', 'The prefix has no whole hash tag.');
   const deadlineMs = clock.monotonic() + timeoutMs;
-  if (!store.reads.withoutBarrier()(group)) await store.reads.barrier(group);
+  if (!store.reads.withoutBarrier(handle.trustsLease ? 'lease' : 'linearizable')(group))
+    await store.reads.barrier(group);
   const uncommittedMs = new Map<GroupId, number>();
   await commitDueExpiries(deps, group, uncommittedMs);
   const text = keyText(prefix);

@@ -1,6 +1,6 @@
 import { type GroupId, groupIdAt } from '../../domain/cluster/groups.js';
 import { NO_VERSION } from '../../domain/kv/read.js';
-import type { TxnSuccess } from '../../domain/kv/txn.js';
+import type { TxnResult, TxnSuccess } from '../../domain/kv/txn.js';
 import type { View } from '../../domain/kv/view.js';
 import { asNodeError, NodeError } from '../../domain/node-error.js';
 import { SLOW_FAILOVER_MS } from '../../domain/timing.js';
@@ -39,9 +39,6 @@ const OPEN_MS_MAX = SLOW_FAILOVER_MS;
 const RETRY_MS_MIN = 10;
 const RETRY_MS_MAX = 250;
 const OPENED_MAX = 1024;
-/** A disk is low if its free space is below both. */
-const LOW_DISK_SHARE = 0.1;
-const LOW_DISK_BYTES = 2 * 1024 ** 3;
 /** A view comes from a client, so the length of its IDs is limited. */
 const ID_LENGTH_MAX = 64;
 
@@ -160,13 +157,14 @@ export class SnapshotService implements SnapshotViews {
     return opening;
   }
 
-  async open(user: string, deadlineMs: number, { implicit = false, prefix }: SnapshotOptions): Promise<Uint8Array> {
+  async open(user: string, deadlineMs: number, options: SnapshotOptions): Promise<Uint8Array> {
+    const { implicit = false, prefix, consistency } = options;
     const { clock, codec, participant, leaders, router, newId } = this.#deps;
     // The group of the prefix's hash tag. Undefined: the snapshot needs a cut of all groups.
     const onlyGroup = prefix && router.groupOfPrefix(prefix);
     const untilMs = clock.monotonic() + Math.min(OPEN_MS_MAX, DEADLINE_SHARE * (deadlineMs - clock.monotonic()));
     let cause = new NodeError('UNAVAILABLE', 'The leaders of the Raft groups did not respond in time. Retry.');
-    let handle = { id: newId(), user, implicit };
+    let handle = { id: newId(), user, implicit, trustsLease: consistency === 'lease' };
     for (let round = 0; clock.monotonic() < untilMs; round++) {
       if (participant.isClosed) throw new NodeError('UNAVAILABLE', 'The node is shutting down. Retry on another node.');
       const { revision } = leaders;
@@ -223,16 +221,21 @@ export class SnapshotService implements SnapshotViews {
     return undefined;
   }
 
-  read(view: View, { txn, deadlineMs }: TxnRequest): Promise<TxnSuccess> {
+  read(view: View, request: TxnRequest): Promise<TxnSuccess> {
+    return this.evaluate(view, request) as Promise<TxnSuccess>;
+  }
+
+  evaluate(view: View, { txn, deadlineMs }: TxnRequest): Promise<TxnResult> {
     return this.#reading(view, async (snapshot) => {
-      if (txn.reads.length === 0) {
+      const checked = txn.checks.map(({ key }) => key);
+      if (checked.length + txn.reads.length === 0) {
         await this.#pinners.renew(snapshot, snapshot.pinners, deadlineMs);
         return { ok: true, reads: [], writes: [] };
       }
-      checkKeysIn(snapshot.prefix, txn.reads);
-      const found = (await this.#pinners.get(snapshot, txn.reads, deadlineMs)).map((stored) =>
-        stored?.index ? stored : undefined,
-      );
+      checkKeysIn(snapshot.prefix, [...checked, ...txn.reads]);
+      const versions = await this.#pinners.getVersions(snapshot, checked, deadlineMs);
+      const values = txn.reads.length === 0 ? [] : await this.#pinners.get(snapshot, txn.reads, deadlineMs);
+      const found = [...versions, ...values].map((stored) => (stored?.index ? stored : undefined));
       let next = 0;
       // A pinner omits the values beyond the size limit of a read. The evaluation then reports that limit.
       const result = resultOfVerdict(
@@ -240,7 +243,7 @@ export class SnapshotService implements SnapshotViews {
         evaluateTxn(txn, { version: NO_VERSION, timeMs: 0, get: () => found[next++] }),
       );
       if (result instanceof NodeError) throw result;
-      return result as TxnSuccess;
+      return result;
     });
   }
 
@@ -287,7 +290,7 @@ export class SnapshotService implements SnapshotViews {
     isDiskFull: boolean,
   ): SnapshotHealth {
     const freeBytes = diskBytes === 0 ? Number.POSITIVE_INFINITY : diskFreeBytes;
-    const disk = { freeBytes, isLow: isDiskFull || freeBytes < Math.min(LOW_DISK_SHARE * diskBytes, LOW_DISK_BYTES) };
+    const disk = { freeBytes, isFull: isDiskFull };
     this.#mirrors.sweep((state) => this.#held.excessOf(state, disk) !== undefined);
     return this.#held.sweep(disk);
   }

@@ -11,6 +11,8 @@ import type { Store } from '../store/store.js';
 
 /** How long new baselines share an anchor. */
 const ANCHOR_EVERY_MS = 5_000;
+/** How long a baseline can be used. An anchor that only requests have used ends before a manual compaction gives up. */
+const LIFETIMES_MS = { view: LIMITS.txnViewMsMax, request: 1_000 } as const;
 const ANCHOR_ID_BYTES = 6;
 /** How long new baselines share a sample of the groups' times. */
 const SAMPLE_EVERY_MS = 50;
@@ -32,10 +34,12 @@ interface TimeSample {
 
 interface Anchor {
   readonly id: number;
-  readonly sharedUntilMs: number;
+  sharedUntilMs: number;
   readonly samples: TimeSample[];
   readonly releases: readonly (() => void)[];
-  readonly timer: TimerHandle;
+  /** How long it stays open after `sharedUntilMs`. */
+  lifetimeMs: number;
+  timer: TimerHandle;
 }
 
 /** A write that was applied by the resolve of a prepared part. */
@@ -109,11 +113,13 @@ export class Baselines {
     });
   }
 
-  issue(): Baseline {
+  /** @param use a baseline for one request is valid for less long than that of a view */
+  issue(use: keyof typeof LIFETIMES_MS = 'view'): Baseline {
     const { member, groups, store, clock } = this.#deps;
     const nowMs = clock.monotonic();
     const last = this.#anchors.at(-1);
     const anchor = last !== undefined && nowMs < last.sharedUntilMs ? last : this.#openAnchor(nowMs);
+    anchor.lifetimeMs = Math.max(anchor.lifetimeMs, LIFETIMES_MS[use]);
     const serial = ++this.#serial;
     if (anchor !== last || nowMs >= this.#sampleDueMs) {
       const timesMs = new Float64Array(groups.length + 1);
@@ -183,7 +189,7 @@ export class Baselines {
   }
 
   close(): void {
-    while (this.#anchors.length > 0) this.#closeOldest();
+    for (const anchor of [...this.#anchors]) this.#closeAnchor(anchor);
   }
 
   /** Records the writes of the committed parts that the last entry has resolved. */
@@ -213,13 +219,18 @@ export class Baselines {
 
   #openAnchor(nowMs: number): Anchor {
     const { groups, store, clock, randomBytes } = this.#deps;
+    const closeLater = (): void => {
+      anchor.sharedUntilMs = Number.NEGATIVE_INFINITY;
+      anchor.timer = clock.setTimer(anchor.lifetimeMs, () => this.#closeAnchor(anchor), { unref: true });
+    };
     const anchor: Anchor = {
       // Sequence numbers repeat after a restart, and in other clusters.
       id: randomBytes(ANCHOR_ID_BYTES).reduce((id, byte) => id * 256 + byte, 0),
       sharedUntilMs: nowMs + ANCHOR_EVERY_MS,
       samples: [],
       releases: [store.storage.changes.retain(), ...groups.map((group) => store.snapshots.pinExpiry(group))],
-      timer: clock.setTimer(ANCHOR_EVERY_MS + LIMITS.txnViewMsMax, () => this.#closeOldest(), { unref: true }),
+      lifetimeMs: 0,
+      timer: clock.setTimer(ANCHOR_EVERY_MS, closeLater, { unref: true }),
     };
     this.#anchors.push(anchor);
     // Start the groups that were never used. Until a group has a leader, a view needs baselines of all its members.
@@ -227,8 +238,9 @@ export class Baselines {
     return anchor;
   }
 
-  #closeOldest(): void {
-    const { timer, releases } = this.#anchors.shift()!;
+  #closeAnchor(anchor: Anchor): void {
+    const { timer, releases } = anchor;
+    this.#anchors.splice(this.#anchors.indexOf(anchor), 1);
     timer.cancel();
     for (const release of releases) release();
     this.#ageBackdated();

@@ -89,6 +89,19 @@ export class ChangeDetector {
     return this.#causeOf(group, () => key, write, baseline, timesMs);
   }
 
+  /** Whether the range has changed in this member's replicas, which need not lead. @throws NodeError */
+  async hasChanged(range: GroupsRange, baseline: Baseline, deadlineMs: number): Promise<boolean> {
+    const { store, clock, baselines } = this.#deps;
+    const sinceMs = baselines.timesAt(baseline, range.groups);
+    if (sinceMs === undefined) return true;
+    const mayExpire = (group: GroupId): boolean =>
+      store.storage.mayExpire(group, sinceMs[group]!, store.reads.groupNowMs(group));
+    if (store.storage.changes.lastSeq() === baseline.seq && !range.groups.some(mayExpire)) return false;
+    const slicer = new ScanSlicer({ deadlineMs, signal: undefined }, clock);
+    const walk = { baseline, slicer, keysMax: Number.POSITIVE_INFINITY, keyCount: 0 };
+    return (await this.#changeIn(range, walk)) !== undefined;
+  }
+
   async #changeIn(range: GroupsRange, walk: Walk): Promise<ConflictCause | undefined> {
     const { store, baselines } = this.#deps;
     const { groups } = range;

@@ -29,6 +29,7 @@ import { ContentionControl } from './contention-control.js';
 import { CurrentValues } from './current-values.js';
 import { PartialViews, type RegisteredRead } from './partial-views.js';
 import { isOneKey, taggedPrefixOf } from './ranges.js';
+import { UnchangedPages } from './unchanged-pages.js';
 import { ViewLeaders, type ViewLeadersDependencies } from './view-leaders.js';
 
 /**
@@ -36,6 +37,8 @@ import { ViewLeaders, type ViewLeadersDependencies } from './view-leaders.js';
  * rerun.
  */
 const REOPENS_MAX = 4;
+/** How often a read-only transaction reads current data before it takes a snapshot. */
+const UNCHANGED_ATTEMPTS_MAX = 2;
 /** How long a request waits for the commits in flight that write its keys. */
 const IN_FLIGHT_WAIT_MS = 250;
 
@@ -114,6 +117,7 @@ export class TxnViews implements TransactionViews {
   readonly #contention: ContentionControl;
   readonly #inFlight: CommitsInFlight;
   readonly #current: CurrentValues;
+  readonly #pages: UnchangedPages;
   readonly #opened: Counter;
   readonly #conflicts: Readonly<Record<'read' | 'check' | 'range', Counter>>;
 
@@ -130,6 +134,7 @@ export class TxnViews implements TransactionViews {
     this.#contention = new ContentionControl(deps);
     this.#inFlight = new CommitsInFlight(clock);
     this.#current = new CurrentValues(store, router, baselines);
+    this.#pages = new UnchangedPages(baselines, this.#detector, groups);
     this.calls = {
       baseline: async () => ({ baseline: baselines.issue(), led: groups.filter((group) => store.log.mayLead(group)) }),
       validate: (request) => this.#detector.validate(request),
@@ -220,6 +225,30 @@ export class TxnViews implements TransactionViews {
     return page;
   }
 
+  async readUnchanged(request: TxnRequest): Promise<TxnResult | undefined> {
+    const { txn } = request;
+    const split = this.#partsOf(request);
+    for (let attempt = 0; attempt < UNCHANGED_ATTEMPTS_MAX; attempt++) {
+      const round = this.#leaders.baselinesFor(split.parts.map(({ group }) => group));
+      const others = round === undefined ? [] : await round;
+      const baselines = [this.#baselines.issue('request'), ...others];
+      let verdict: TxnVerdict | ConflictCause;
+      try {
+        verdict = await this.#evaluate({ baselines }, split, txn.consistency, request);
+      } catch (error) {
+        // Another leader has found its values too large, but a failed check would outrank that.
+        if (txn.checks.length > 0 && asNodeError(error).code === 'INVALID_ARGUMENT') return undefined;
+        throw error;
+      }
+      if (typeof verdict !== 'string') return this.#resultOf(txn, verdict);
+    }
+    return undefined;
+  }
+
+  pageIfUnchanged(query: ScanQuery, read: () => Promise<ScanPage | undefined>): Promise<ScanPage | undefined> {
+    return this.#pages.read(query, read);
+  }
+
   async commit({ state }: View, request: TxnRequest): Promise<TxnResult> {
     const view = this.#deps.codec.decode(state);
     const { txn } = request;
@@ -276,11 +305,11 @@ export class TxnViews implements TransactionViews {
 
   /** The SDKs read an expiry by a scan of one key, which should need only that key's leader. */
   async #getAsPage(view: TxnView, registered: RegisteredRead, key: Uint8Array, query: ScanQuery): Promise<ScanPage> {
+    const txn = { checks: [], reads: [key], writes: [] };
     const { deadlineMs, consistency } = query;
-    const part = { group: this.#deps.router.groupOf(key), txn: { checks: [], reads: [key], writes: [] } };
-    const verdict = await this.#getPart(registered, part, consistency, { deadlineMs, trace: undefined });
+    const verdict = await this.#evaluate(registered, this.#partsOf({ txn }), consistency, { deadlineMs });
     if (typeof verdict === 'string') throw this.#readConflict(view, verdict, key);
-    const [read] = this.#resultOf(part.txn, verdict).reads;
+    const [read] = this.#resultOf(txn, verdict).reads;
     return { entries: read ? [{ key, ...read }] : [], nextToken: NO_VALUE };
   }
 
@@ -328,18 +357,14 @@ export class TxnViews implements TransactionViews {
     });
   }
 
-  #partsOf({ txn }: TxnRequest): SplitTxn {
+  #partsOf({ txn }: Pick<TxnRequest, 'txn'>): SplitTxn {
     return splitTxn(txn, (key) => this.#deps.router.groupOf(key));
   }
 
   async #get(registered: RegisteredRead, request: TxnRequest): Promise<TxnSuccess | ConflictCause> {
-    const { parts, layout } = this.#partsOf(request);
-    const gets = parts.map((part) => this.#getPart(registered, part, request.txn.consistency, request));
-    const verdicts = gets.length === 1 ? [await gets[0]!] : await Promise.all(gets);
-    const cause = verdicts.find((verdict) => typeof verdict === 'string');
-    if (cause !== undefined) return cause;
-    const results = (verdicts as TxnVerdict[]).map((verdict) => ({ verdict, bytes: 0 }));
-    const result = this.#resultOf(request.txn, mergeResults(layout, results));
+    const verdict = await this.#evaluate(registered, this.#partsOf(request), request.txn.consistency, request);
+    if (typeof verdict === 'string') return verdict;
+    const result = this.#resultOf(request.txn, verdict);
     // Hide the expiry. A touch, which only renews a TTL, changes it but keeps the version, so the commit's check would
     // not notice.
     return { ...result, reads: result.reads.map((read) => (read?.expiresAtMs ? { ...read, expiresAtMs: 0 } : read)) };
@@ -351,21 +376,44 @@ export class TxnViews implements TransactionViews {
     return result;
   }
 
-  /** Gets keys of one group, and then validates them. A string is the cause of a conflict. */
+  /** Evaluates checks and reads, and then validates their keys. A string is the cause of a conflict. */
+  async #evaluate(
+    registered: RegisteredRead,
+    { parts, layout }: SplitTxn,
+    consistency: ReadConsistency | undefined,
+    request: Pick<TxnRequest, 'deadlineMs' | 'trace' | 'holder'>,
+  ): Promise<TxnVerdict | ConflictCause> {
+    const { baselines } = registered;
+    const ranges: KeyRange[] = [];
+    const gets = parts.map((part) => this.#getPart(registered, part, consistency, request, ranges));
+    const verdicts = gets.length === 1 ? [await gets[0]!] : await Promise.all(gets);
+    let cause = verdicts.find((verdict) => typeof verdict === 'string');
+    if (cause === undefined && ranges.length > 0)
+      cause = (await this.#leaders.validate(baselines, ranges, undefined, request.deadlineMs, consistency))?.cause;
+    if (cause !== undefined) return cause;
+    const results = (verdicts as TxnVerdict[]).map((verdict) => ({ verdict, bytes: 0 }));
+    return mergeResults(layout, results);
+  }
+
+  /** @param unvalidated receives the part's keys, unless this member could validate them at once */
   async #getPart(
     { baselines, instant }: RegisteredRead,
     { group, txn }: TxnPart,
     consistency: ReadConsistency | undefined,
     { deadlineMs, trace, holder }: Pick<TxnRequest, 'deadlineMs' | 'trace' | 'holder'>,
+    unvalidated: KeyRange[],
   ): Promise<TxnVerdict | ConflictCause> {
     const { store, peers, forwarder } = this.#deps;
     const own = baselines.find(({ member }) => member === peers.nodeId);
+    const hasChecks = txn.checks.length > 0;
+    const keys = hasChecks ? [...txn.checks.map(({ key }) => key), ...txn.reads] : txn.reads;
     let verdict: TxnVerdict | undefined;
     try {
       if (store.log.mayLead(group)) {
         const isConfirmed = instant !== undefined && this.#baselines.isConfirmed(group, instant);
         if (!isConfirmed && !store.reads.withoutBarrier(consistency)(group)) await this.#baselines.confirm(group);
-        const locked = own && txn.reads.length === 1 ? this.#current.readLocked(group, txn.reads[0]!, own) : undefined;
+        const locked =
+          own && keys.length === 1 && !hasChecks ? this.#current.readLocked(group, keys[0]!, own) : undefined;
         if (locked !== undefined) return { ok: true, reads: [locked], writes: [] };
         verdict = await store.reads.txns.evaluateConfirmed(group, txn, deadlineMs, holder);
       }
@@ -375,13 +423,13 @@ export class TxnViews implements TransactionViews {
     if (verdict !== undefined) {
       // The leadership was confirmed before the read, and the state has only advanced since. So no second proof is needed.
       let cause: ConflictCause | undefined | 'not_cached';
-      for (const key of txn.reads) cause ??= this.#detector.changeOf(group, key, own);
+      for (const key of keys) cause ??= this.#detector.changeOf(group, key, own);
       if (cause !== 'not_cached') return cause ?? verdict;
     }
     const remote: Txn = consistency === 'lease' ? { ...txn, consistency } : txn;
     verdict ??= await forwarder.txn({ txn: remote, identity: undefined, deadlineMs, cancelled: false, trace, holder });
-    const ranges = txn.reads.map(rangeOfKey);
-    return (await this.#leaders.validate(baselines, ranges, undefined, deadlineMs, consistency))?.cause ?? verdict;
+    unvalidated.push(...keys.map(rangeOfKey));
+    return verdict;
   }
 
   /** @param key the first key or the prefix of the read, which the client's rerun will name */

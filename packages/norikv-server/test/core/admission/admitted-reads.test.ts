@@ -90,7 +90,6 @@ describe.each([
 });
 
 test.each([
-  ['scan that opens a snapshot', scan, { openSnapshot: true }],
   ['read that opens a snapshot', txn, { openView: 'snapshot' }],
   ['read that closes a view', txn, { closeView: true }],
 ])('a %s reserves its largest result, and runs once (rule 24)', async (_name, read, parts) => {
@@ -101,6 +100,20 @@ test.each([
   await find(MIB);
   expect(account.responses.isWaiting).toBe(false);
   expect((await result).length).toBe(MIB);
+});
+
+test('a first page reserves little, and closes its snapshot if it has to be repeated (rule 24)', async () => {
+  const account = admission.open('call', testLink());
+  const closed: Uint8Array[] = [];
+  const opening = {
+    scan: async () => ({ ...(await node.scan()), view: key }),
+    txn: async ({ txn }) => txn.closeView && closed.push(txn.view),
+  };
+  void admitScan(account, opening, { deadlineMs, openSnapshot: true, limit: 50 });
+  expect(account.responses.held).toBeLessThan(MIB / 8);
+  fill(admission, 'responses');
+  await find(MIB);
+  expect([account.responses.isWaiting, closed]).toEqual([true, [key]]);
 });
 
 test('batches hold room for all their results, and do not wait for each other (rule 24)', async () => {

@@ -203,7 +203,7 @@ test('transactions on the same keys in any order all complete, beside plain writ
     const keys = rng.shuffle([A, B, C, D]).slice(0, rng.range(2, 4));
     const writes = keys.map((key, at) => incrementOf(key, BigInt(at === 0 ? 1 - keys.length : 1)));
     await Promise.all([transact(node, { writes }), transact(node, { writes: [incrementOf(keys[0]!, 0n)] })]);
-    const values = valuesOf(await transact(node, { reads: [A, B, C, D] }));
+    const values = valuesOf(await transact(node, { reads: [A, B, C, D], writes: [putOf('reader', '')] }));
     expect(values.reduce((sum, value) => sum + Number(value ?? 0), 0)).toBe(0);
   });
   await Promise.all(work);

@@ -201,7 +201,7 @@ func TestGetManyUsesOneFrame(t *testing.T) {
 		keys[i] = fmt.Sprint(i)
 	}
 	result := start(func() error {
-		found, err := db.GetMany(t.Context(), keys)
+		found, err := db.GetMany(t.Context(), keys, NoSnapshot())
 		for _, key := range keys {
 			if want := "value of " + key; string(found[key].Value) != want {
 				t.Errorf("got %q, want %q", found[key].Value, want)

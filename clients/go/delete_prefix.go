@@ -34,7 +34,7 @@ func (c *Client) DeletePrefix(ctx context.Context, prefix string, options ...Del
 	s.request.KeysOnly, s.request.ForDelete = true, true
 	var deleted int64
 	var failure *Error
-	err = c.runScan(ctx, s, func(page *norikvpb.ScanResponse) bool {
+	err = c.scanCurrent(ctx, s, func(page *norikvpb.ScanResponse) bool {
 		var existed int64
 		existed, failure = c.deleteEach(ctx, page.Entries)
 		deleted += existed

@@ -123,6 +123,8 @@ type Error struct {
 	RetryAfter time.Duration
 	// ExpiresAt is when the counter of an ErrOutOfRange expires, in cluster time, or zero if it does not.
 	ExpiresAt time.Time `json:",omitzero"`
+	// LastKey is the last key that a scan has delivered before it lost its snapshot.
+	LastKey string `json:",omitzero"`
 
 	cause error
 	// final means that a retry cannot help, whatever the code.

@@ -30,7 +30,7 @@ func (w *frameWriter) write(
 	f.TraceRows, f.Traceparents = f.TraceRows[:0], f.Traceparents[:0]
 	f.ClientId, f.Floor = nil, 0
 
-	named, bounded, aged := false, false, false
+	bounded, aged := false, false
 	for _, o := range operations {
 		if len(o.rows) > 1 {
 			f.AtomicStarts = append(f.AtomicStarts, uint32(len(f.Kinds)))
@@ -52,9 +52,8 @@ func (w *frameWriter) write(
 			f.TimeoutsMs = append(f.TimeoutsMs, timeout)
 			switch r.kind {
 			case kindGet:
-				f.Consistencies = append(f.Consistencies, byte(o.consistency))
+				f.Consistencies = append(f.Consistencies, byte(o.level()))
 				f.MaxStalenessesMs = append(f.MaxStalenessesMs, o.maxStalenessMs)
-				named = named || o.consistency != 0
 				bounded = bounded || o.maxStalenessMs > 0
 				continue
 			case kindScan:
@@ -87,9 +86,6 @@ func (w *frameWriter) write(
 	}
 	if len(f.Sequences) > 0 {
 		f.ClientId, f.Floor = clientID, float64(floor)
-	}
-	if !named {
-		f.Consistencies = f.Consistencies[:0]
 	}
 	if !bounded {
 		f.MaxStalenessesMs = f.MaxStalenessesMs[:0]

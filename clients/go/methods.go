@@ -1,6 +1,7 @@
 package norikv
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -147,21 +148,42 @@ func (c *Client) get(ctx context.Context, key string, options []ReadOption) (Ent
 	}
 }
 
-// GetMany reads many keys concurrently. Missing keys are absent from the map.
+// GetMany reads many keys at one instant, or with [NoSnapshot] or [Stale] each separately. Missing keys are absent from
+// the map.
 func (c *Client) GetMany(ctx context.Context, keys []string, options ...ReadOption) (map[string]Entry, error) {
 	var read operation
-	if err := read.applyGetOptions(options); err != nil {
+	if err := cmp.Or(read.applyGetManyOptions(options), checkKeys(keys)); err != nil {
 		return nil, err
 	}
+	stale, since := read.consistency == norikvpb.Consistency_CONSISTENCY_STALE_OK, writeClock.Load()
+	var found map[string]Entry
+	var err error
+	switch {
+	case stale && read.inSnapshot:
+		err = errStaleView
+	case stale || read.noSnapshot || len(keys) <= 1:
+		found, err = c.getEach(ctx, keys, read)
+	default:
+		found, err = foundEntries(c.getInstant(ctx, keys, read.txnLevel()))
+	}
+	if err == nil && !stale {
+		c.trackReads(ctx, since, func() (reads []clientRead) {
+			for _, key := range keys {
+				reads = append(reads, clientRead{key: key, version: found[key].Version})
+			}
+			return reads
+		})
+	}
+	return found, err
+}
+
+func (c *Client) getEach(ctx context.Context, keys []string, like operation) (map[string]Entry, error) {
 	rows := make([]row, len(keys))
 	for i, key := range keys {
-		if err := checkKey(key); err != nil {
-			return nil, err
-		}
 		rows[i] = row{kind: kindGet, key: key}
 	}
-	found, since := make(map[string]Entry, len(keys)), writeClock.Load()
-	for _, o := range c.runEach(ctx, rows, read) {
+	found := make(map[string]Entry, len(keys))
+	for _, o := range c.runEach(ctx, rows, like) {
 		if o.failure != nil {
 			return nil, o.namedFailure()
 		}
@@ -169,14 +191,6 @@ func (c *Client) GetMany(ctx context.Context, keys []string, options ...ReadOpti
 			found[r.key] = r.entry()
 		}
 	}
-	c.trackReads(ctx, since, func() (reads []clientRead) {
-		if !isStale(options) {
-			for _, key := range keys {
-				reads = append(reads, clientRead{key: key, version: found[key].Version})
-			}
-		}
-		return reads
-	})
 	return found, nil
 }
 

@@ -64,6 +64,7 @@ type operation struct {
 	maxStalenessMs uint32
 	withExpiry     bool
 	inSnapshot     bool
+	noSnapshot     bool
 	keysOnly       bool
 	deadline       time.Time
 	call           *call

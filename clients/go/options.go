@@ -1,12 +1,14 @@
 package norikv
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/norikv/norikv/clients/go/norikvpb"
 )
 
-// PutOption is [TTL], [KeepTTL], [IfAbsent] or [IfVersion], or for an update [MaxAttempts].
+// PutOption is [TTL], [KeepTTL], [IfAbsent] or [IfVersion], or for an update [MaxAttempts],
+// [Linearizable] or [Lease].
 type PutOption interface {
 	// The embedding lets TTL apply to increments.
 	IncrementOption
@@ -19,8 +21,15 @@ type IncrementOption interface{ applyToIncrement(*Operation) error }
 // DeleteOption is [IfVersion].
 type DeleteOption interface{ applyToDelete(*row) error }
 
-// ReadOption is [Linearizable], [Stale], [IncludeExpiry], [KeysOnly] or [InSnapshot].
+// ReadOption is [Linearizable], [Lease], [Stale], [IncludeExpiry], [KeysOnly], [InSnapshot] or [NoSnapshot].
+// Transactions, updates and snapshots take only the first two.
 type ReadOption func(*operation) error
+
+func (o ReadOption) applyToPut(*row) error {
+	return invalid("A read option applies to reads and to Update; a plain write reads nothing")
+}
+
+func (o ReadOption) applyToIncrement(*Operation) error { return o.applyToPut(nil) }
 
 type putOption func(*row) error
 
@@ -84,11 +93,18 @@ func (o VersionOption) applyToIncrement(increment *Operation) error {
 	return o.applyToPut(&increment.row)
 }
 
-// Linearizable confirms the read with a quorum, without relying on clocks. By default the leader serves reads under its
-// lease, which is linearizable as long as clock drift is bounded.
+// Linearizable confirms the read with a quorum, without relying on clocks. It is the default.
 func Linearizable() ReadOption {
 	return func(o *operation) error {
 		return o.setConsistency(norikvpb.Consistency_CONSISTENCY_LINEARIZABLE, 0)
+	}
+}
+
+// Lease lets the leader serve the read under its lease, which saves the round trip to a quorum. The result may be
+// outdated if the leader's clocks have stopped during a pause.
+func Lease() ReadOption {
+	return func(o *operation) error {
+		return o.setConsistency(norikvpb.Consistency_CONSISTENCY_LEASE, 0)
 	}
 }
 
@@ -120,9 +136,53 @@ func KeysOnly() ReadOption {
 	}
 }
 
+// InSnapshot makes a read show all its keys at one instant. That is the default of Scan, Count and GetMany, but not of
+// Page.
+func InSnapshot() ReadOption {
+	return func(o *operation) error {
+		o.inSnapshot = true
+		return nil
+	}
+}
+
+// NoSnapshot makes a scan or count read current data page by page, and GetMany read each key separately. They may then
+// see a part of a transaction, but they continue through the loss of any node.
+func NoSnapshot() ReadOption {
+	return func(o *operation) error {
+		o.noSnapshot = true
+		return nil
+	}
+}
+
+// level is never 0, which a node of 0.7.0 takes for a lease.
+func (o *operation) level() norikvpb.Consistency {
+	return cmp.Or(o.consistency, norikvpb.Consistency_CONSISTENCY_LINEARIZABLE)
+}
+
+// txnLevelOf returns the level for a TxnRequest, in which 0 means linearizable.
+func txnLevelOf(options []ReadOption) (norikvpb.Consistency, error) {
+	var read operation
+	switch err := read.applyReadOptions(options); {
+	case err != nil:
+		return 0, err
+	case read.consistency == norikvpb.Consistency_CONSISTENCY_STALE_OK:
+		return 0, errStaleView
+	case read.withExpiry || read.keysOnly || read.inSnapshot || read.noSnapshot:
+		return 0, invalid("The only read options of a transaction, an update or a snapshot are Linearizable and Lease")
+	}
+	return read.txnLevel(), nil
+}
+
+func (o *operation) txnLevel() norikvpb.Consistency {
+	if o.consistency == norikvpb.Consistency_CONSISTENCY_LEASE {
+		return o.consistency
+	}
+	return 0
+}
+
 func (o *operation) setConsistency(consistency norikvpb.Consistency, maxStalenessMs uint32) error {
 	if o.consistency != 0 && o.consistency != consistency {
-		return invalid("Linearizable and Stale are mutually exclusive")
+		return invalid("Linearizable, Lease and Stale are mutually exclusive")
 	}
 	o.consistency, o.maxStalenessMs = consistency, maxStalenessMs
 	return nil
@@ -137,14 +197,22 @@ func (o *operation) applyReadOptions(options []ReadOption) error {
 			return err
 		}
 	}
+	if o.inSnapshot && o.noSnapshot {
+		return invalid("InSnapshot and NoSnapshot are mutually exclusive")
+	}
 	return nil
 }
 
 func (o *operation) applyGetOptions(options []ReadOption) error {
-	err := o.applyReadOptions(options)
-	if err == nil && o.inSnapshot {
-		return invalid("InSnapshot is an option of Scan; open a Client.Snapshot, and call its Get or GetMany")
+	err := o.applyGetManyOptions(options)
+	if err == nil && (o.inSnapshot || o.noSnapshot) {
+		return invalid("InSnapshot and NoSnapshot apply to reads of several keys; for a snapshot, call Client.Snapshot")
 	}
+	return err
+}
+
+func (o *operation) applyGetManyOptions(options []ReadOption) error {
+	err := o.applyReadOptions(options)
 	if err == nil && o.keysOnly {
 		return invalid("KeysOnly is an option of Scan; a get always reads the value")
 	}

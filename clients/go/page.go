@@ -26,7 +26,8 @@ type Page struct {
 }
 
 // Page reads the entries after a cursor, or the first ones if the cursor is empty. The range's Limit is the size of the
-// page: up to 10,000, or 100 if it is 0. The options are those of [Client.Scan].
+// page: up to 10,000, or 100 if it is 0. The options are those of [Client.Scan], but it reads at one instant only
+// with [InSnapshot].
 //
 // A cursor does not expire, and cannot select keys outside the range, so it may come from an untrusted caller. One that
 // is damaged, or from another prefix or direction, is an [ErrInvalidArgument].
@@ -44,6 +45,9 @@ func pageIn(ctx context.Context, source scanSource, keys Range, cursor string, o
 	s, err := newScan(keys, options)
 	if err != nil {
 		return Page{}, err
+	}
+	if _, isClient := source.(*Client); isClient && !s.inSnapshot {
+		s.noSnapshot = true
 	}
 	if cursor = strings.TrimSpace(cursor); cursor != "" {
 		// Anyone can forge a cursor, so it may only narrow the range.

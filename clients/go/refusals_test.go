@@ -21,6 +21,7 @@ var (
 		{nil}, {IfVersion(Version{})}, {IfVersion(Version{1, 1}), IfVersion(Version{1, 2})},
 		{IfAbsent(), IfVersion(Version{1, 1})}, {TTL(0)}, {TTL(-time.Hour)}, {TTL(3600)}, {TTL(3_600_000)},
 		{TTL(time.Hour), KeepTTL()}, {TTL(NoExpiry), KeepTTL()}, {MaxAttempts(0)},
+		{Stale(0)}, {KeysOnly()}, {Lease(), Linearizable()}, {ReadOption(nil)},
 		{TTL(time.Hour), TTL(time.Minute)}, {TTL(NoExpiry), TTL(time.Hour)}, {TTL(time.Hour), TTL(NoExpiry)},
 	}
 	wrongArguments = byType(
@@ -29,10 +30,13 @@ var (
 		[][]VersionOption{{{}}, {IfVersion(Version{1, 1}), IfVersion(Version{1, 2})}},
 		[][]IncrementOption{
 			{nil}, {IfAbsent()}, {IfVersion(Version{1, 1})}, {KeepTTL()}, {MaxAttempts(1)}, {TTL(3600)},
-			{Min(1), Min(0)}, {Max(0), Max(1)},
+			{Lease()}, {Min(1), Min(0)}, {Max(0), Max(1)},
 		},
-		[][]ReadOption{{nil}, {Stale(5)}, {Stale(0), Linearizable()}},
-		[][]TransactOption{{nil}, {MaxAttempts(0)}, {VersionsTo(nil)}},
+		[][]ReadOption{
+			{nil}, {Stale(5)}, {Stale(0), Linearizable()}, {Lease(), Linearizable()}, {InSnapshot(), NoSnapshot()},
+			{InSnapshot(), Stale(0)},
+		},
+		[][]TransactOption{{nil}, {MaxAttempts(0)}, {VersionsTo(nil)}, {Stale(0)}, {NoSnapshot()}},
 		[][]LockOption{{nil}, {LockTTL(10)}},
 		[][]Operation{
 			{{}}, {Put("a", []byte{}, IfVersion(Version{}))}, {Delete("a", IfVersion(Version{}))},
@@ -66,22 +70,24 @@ var (
 	}
 	// callRows has a row for each method, with what only that method must refuse.
 	callRows = map[string][]any{
-		"Client.Get Client.GetJSON Client.GetMany":   {[]ReadOption{KeysOnly()}, []ReadOption{InSnapshot()}},
-		"Client.Put Client.PutJSON":                  {[]PutOption{MaxAttempts(1)}},
-		"Client.Update":                              {[]PutOption{IfAbsent()}, []PutOption{IfVersion(Version{1, 1})}},
-		"Client.Atomic":                              {[]Operation{Put("a", []byte{}, KeepTTL())}, []Operation{Increment("a", 1)}},
-		"Client.Batch":                               {[]Operation{Touch("a", time.Hour)}},
-		"Txn.Then":                                   {[]Operation{Put("a", []byte{}, IfAbsent())}, []Operation{Delete("a", IfVersion(Version{1, 1}))}},
-		"Tx.Put Tx.PutJSON":                          {[]PutOption{IfAbsent()}, []PutOption{MaxAttempts(1)}},
-		"Tx.Scan Tx.Page":                            {[]ReadOption{Stale(0)}, []ReadOption{InSnapshot()}},
-		"Snapshot.Scan Snapshot.Page Snapshot.Count": {[]ReadOption{Stale(0)}},
+		"Client.Get Client.GetJSON":                        {[]ReadOption{KeysOnly()}, []ReadOption{InSnapshot()}, []ReadOption{NoSnapshot()}},
+		"Client.GetMany":                                   {[]ReadOption{KeysOnly()}},
+		"Client.Txn Client.Snapshot Client.SnapshotPrefix": {[]ReadOption{Stale(0)}, []ReadOption{NoSnapshot()}},
+		"Client.Put Client.PutJSON":                        {[]PutOption{MaxAttempts(1)}, []PutOption{Lease()}},
+		"Client.Update":                                    {[]PutOption{IfAbsent()}, []PutOption{IfVersion(Version{1, 1})}},
+		"Client.Atomic":                                    {[]Operation{Put("a", []byte{}, KeepTTL())}, []Operation{Increment("a", 1)}},
+		"Client.Batch":                                     {[]Operation{Touch("a", time.Hour)}},
+		"Txn.Then":                                         {[]Operation{Put("a", []byte{}, IfAbsent())}, []Operation{Delete("a", IfVersion(Version{1, 1}))}},
+		"Tx.Put Tx.PutJSON":                                {[]PutOption{IfAbsent()}, []PutOption{MaxAttempts(1)}},
+		"Tx.Scan Tx.Page":                                  {[]ReadOption{Stale(0)}, []ReadOption{InSnapshot()}, []ReadOption{NoSnapshot()}},
+		"Snapshot.Scan Snapshot.Page Snapshot.Count":       {[]ReadOption{Stale(0)}, []ReadOption{NoSnapshot()}},
 
-		"Client.Scan Client.Page Client.Count Client.Watch Client.Snapshot Client.SnapshotPrefix Client.Close": nil,
-		"Client.Delete Client.DeletePrefix Client.Touch Client.Increment Client.IncrementWithExpiry":           nil,
-		"Client.Lock Client.TryLock Client.Txn Client.Transact Client.TransactWithOptions":                     nil,
-		"Snapshot.Get Snapshot.GetJSON Snapshot.GetMany Snapshot.Close":                                        nil,
-		"Tx.Get Tx.GetJSON Tx.GetMany Tx.GetWithExpiry Tx.Count Tx.Context":                                    nil,
-		"Tx.Check Tx.Delete Tx.Increment Tx.Touch Txn.If Txn.Get Txn.Commit Txn.CounterExpiry":                 nil,
+		"Client.Scan Client.Page Client.Count Client.Watch Client.Close":                             nil,
+		"Client.Delete Client.DeletePrefix Client.Touch Client.Increment Client.IncrementWithExpiry": nil,
+		"Client.Lock Client.TryLock Client.Transact Client.TransactWithOptions":                      nil,
+		"Snapshot.Get Snapshot.GetJSON Snapshot.GetMany Snapshot.Close":                              nil,
+		"Tx.Get Tx.GetJSON Tx.GetMany Tx.GetWithExpiry Tx.Count Tx.Context":                          nil,
+		"Tx.Check Tx.Delete Tx.Increment Tx.Touch Txn.If Txn.Get Txn.Commit Txn.CounterExpiry":       nil,
 	}
 )
 

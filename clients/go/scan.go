@@ -1,6 +1,7 @@
 package norikv
 
 import (
+	"cmp"
 	"context"
 	"iter"
 	"strings"
@@ -70,7 +71,10 @@ func successorOf(prefix string) string {
 	return ""
 }
 
-// Scan iterates over keys in byte order, fetching one page at a time. It reads at one instant only with [InSnapshot].
+// Scan iterates over keys in byte order, as they were at one instant. With [NoSnapshot] or [Stale], each page has
+// current data instead. If the node that holds that instant is lost after the first entry, the scan fails with
+// [ErrCompacted], [ErrUnavailable] or [ErrDeadlineExceeded], and sets [Error.LastKey].
+//
 // The iteration ends after an error:
 //
 //	for entry, err := range db.Scan(ctx, norikv.Range{Prefix: "user:"}) {
@@ -83,8 +87,8 @@ func (c *Client) Scan(ctx context.Context, keys Range, options ...ReadOption) it
 	return scanIn(ctx, c, keys, options)
 }
 
-// Count returns the number of keys in a range, up to its Limit, without reading values. Like [Client.Scan], it runs in
-// pages, and reads at one instant only with [InSnapshot].
+// Count returns the number of keys in a range, up to its Limit, without reading values. Like [Client.Scan], it reads
+// at one instant. It starts again if it loses that.
 func (c *Client) Count(ctx context.Context, keys Range, options ...ReadOption) (int64, error) {
 	return countIn(ctx, c, keys, options)
 }
@@ -95,6 +99,10 @@ type scan struct {
 	// request asks for the next page.
 	request    *norikvpb.ScanRequest
 	inSnapshot bool
+	noSnapshot bool
+	// count is the sum of the pages of a count, and lastKey the last key that a scan has delivered.
+	count   int64
+	lastKey string
 	// idleRenewals counts the renewals of a snapshot since the caller last took an entry.
 	idleRenewals atomic.Int32
 }
@@ -125,37 +133,49 @@ func countIn(ctx context.Context, source scanSource, keys Range, options []ReadO
 		return 0, err
 	}
 	s.request.CountOnly, s.request.KeysOnly, s.request.WithExpiry = true, false, false
-	var count int64
 	err = source.runScan(ctx, s, func(page *norikvpb.ScanResponse) bool {
-		count += int64(keysIn(page))
+		s.count += int64(keysIn(page))
 		return true
 	})
 	if err != nil {
 		return 0, err
 	}
-	return count, nil
+	return s.count, nil
 }
 
 func (c *Client) runScan(ctx context.Context, s *scan, take pageFunc) error {
-	if s.inSnapshot {
-		return c.scanSnapshot(ctx, s, take)
+	if s.inSnapshot || (!s.noSnapshot && !s.isStale()) {
+		return c.scanInstant(ctx, s, take)
 	}
+	return c.scanCurrent(ctx, s, take)
+}
+
+func (c *Client) scanCurrent(ctx context.Context, s *scan, take pageFunc) error {
 	return s.run(take, func() (*norikvpb.ScanResponse, error) {
 		since := writeClock.Load()
 		page, err := c.fetchPage(ctx, s.request)
-		if err == nil && !s.isStale() && !s.request.KeysOnly && !s.request.CountOnly {
-			c.trackReads(ctx, since, func() (reads []clientRead) {
-				for _, entry := range page.Entries {
-					reads = append(reads, clientRead{key: string(entry.Key), version: versionOf(entry.Version)})
-				}
-				return reads
-			})
+		if err == nil {
+			c.trackPage(ctx, since, s, page)
 		}
 		return page, err
 	})
 }
 
+func (c *Client) trackPage(ctx context.Context, since int64, s *scan, page *norikvpb.ScanResponse) {
+	if s.isStale() || s.request.KeysOnly || s.request.CountOnly {
+		return
+	}
+	c.trackReads(ctx, since, func() (reads []clientRead) {
+		for _, entry := range page.Entries {
+			reads = append(reads, clientRead{key: string(entry.Key), version: versionOf(entry.Version)})
+		}
+		return reads
+	})
+}
+
 func (c *Client) fetchPage(ctx context.Context, request *norikvpb.ScanRequest) (*norikvpb.ScanResponse, error) {
+	// A node of 0.7.0 takes 0 for a lease.
+	request.Consistency = cmp.Or(request.Consistency, norikvpb.Consistency_CONSISTENCY_LINEARIZABLE)
 	page := new(norikvpb.ScanResponse)
 	err := c.exchange(ctx, kindScan, "", demands{scan: request}, request, page)
 	return page, err
@@ -198,6 +218,7 @@ func (s *scan) eachEntry(yield func(Entry, error) bool) pageFunc {
 				entry.Value, entry.Version = orEmpty(e.Value), versionOf(e.Version)
 			}
 			s.idleRenewals.Store(0)
+			s.lastKey = entry.Key
 			if !yield(entry, nil) {
 				return false
 			}
@@ -235,5 +256,5 @@ func newScan(r Range, options []ReadOption) (*scan, error) {
 	if r.End != "" {
 		request.End = []byte(r.End)
 	}
-	return &scan{keys: r, request: request, inSnapshot: read.inSnapshot}, nil
+	return &scan{keys: r, request: request, inSnapshot: read.inSnapshot, noSnapshot: read.noSnapshot}, nil
 }

@@ -14,19 +14,11 @@ import (
 
 const (
 	snapshotRenewal = 15 * time.Second
-	// A scan whose loop takes no entry during this many renewals, or ten minutes, counts as abandoned.
-	idleRenewalsMax = 40
+	// A scan whose loop takes no entry for a day counts as abandoned.
+	idleRenewalsMax = int32(24 * time.Hour / snapshotRenewal)
 	// A snapshot that cannot be closed ends by itself, so nobody waits long for that.
 	snapshotCloseMax = time.Second
 )
-
-// InSnapshot makes a scan, count or page read all its keys at one instant, in a [Snapshot] that ends with the call.
-func InSnapshot() ReadOption {
-	return func(o *operation) error {
-		o.inSnapshot = true
-		return nil
-	}
-}
 
 // Snapshot holds all keys, or those with a prefix, at one instant. Keys do not expire in it. It is safe for concurrent
 // use.
@@ -48,25 +40,34 @@ type snapshotView struct {
 }
 
 // Snapshot opens a snapshot, which has every write acknowledged before this call. Close it soon, because the nodes keep
-// overwritten values for it. ctx applies only to opening it.
+// overwritten values for it. ctx and the options, [Linearizable] or [Lease], apply only to opening it.
 //
 // It fails with [ErrResourceExhausted] if too many are open.
-func (c *Client) Snapshot(ctx context.Context) (*Snapshot, error) { return c.snapshot(ctx, "", false) }
+func (c *Client) Snapshot(ctx context.Context, options ...ReadOption) (*Snapshot, error) {
+	return c.snapshotWith(ctx, "", options)
+}
 
 // SnapshotPrefix is like [Client.Snapshot], for the keys with a prefix. Other reads fail with [ErrInvalidArgument].
 // With a whole hash tag in the prefix, the snapshot needs only that tag's Raft group.
-func (c *Client) SnapshotPrefix(ctx context.Context, prefix string) (*Snapshot, error) {
+func (c *Client) SnapshotPrefix(ctx context.Context, prefix string, options ...ReadOption) (*Snapshot, error) {
 	if prefix == "" {
 		return nil, invalid("The prefix is empty; for a snapshot of all keys, call Snapshot")
 	}
 	if len(prefix) > keyBytesMax {
 		return nil, invalid("The prefix has %d bytes; the limit is %d", len(prefix), keyBytesMax)
 	}
-	return c.snapshot(ctx, prefix, false)
+	return c.snapshotWith(ctx, prefix, options)
 }
 
-// An implicit snapshot serves one scan. At their limit of snapshots, the nodes may end it if it is idle.
-func (c *Client) snapshot(ctx context.Context, prefix string, isImplicit bool) (*Snapshot, error) {
+func (c *Client) snapshotWith(ctx context.Context, prefix string, options []ReadOption) (*Snapshot, error) {
+	level, err := txnLevelOf(options)
+	if err != nil {
+		return nil, err
+	}
+	return c.snapshot(ctx, prefix, level)
+}
+
+func (c *Client) snapshot(ctx context.Context, prefix string, level norikvpb.Consistency) (*Snapshot, error) {
 	if err := ctx.Err(); err != nil {
 		return nil, contextError(err, "nothing was sent")
 	}
@@ -74,7 +75,7 @@ func (c *Client) snapshot(ctx context.Context, prefix string, isImplicit bool) (
 	opened := make(chan error, 1)
 	go func() {
 		var err error
-		snapshot, err = c.openSnapshot(ctx, prefix, isImplicit)
+		snapshot, err = c.openSnapshot(ctx, prefix, level)
 		opened <- err
 	}()
 	select {
@@ -96,11 +97,11 @@ func (c *Client) snapshot(ctx context.Context, prefix string, isImplicit bool) (
 }
 
 // openSnapshot ignores cancellation, because only the response lets the client close the snapshot.
-func (c *Client) openSnapshot(ctx context.Context, prefix string, isImplicit bool) (*Snapshot, error) {
+func (c *Client) openSnapshot(ctx context.Context, prefix string, level norikvpb.Consistency) (*Snapshot, error) {
 	detached, cancel := context.WithDeadline(context.WithoutCancel(ctx), c.deadlineOf(ctx))
 	defer cancel()
 	request := &norikvpb.TxnRequest{
-		OpenView: norikvpb.ViewKind_VIEW_KIND_SNAPSHOT, Implicit: isImplicit, SnapshotPrefix: []byte(prefix),
+		OpenView: norikvpb.ViewKind_VIEW_KIND_SNAPSHOT, Consistency: level, SnapshotPrefix: []byte(prefix),
 	}
 	response, err := c.sendToView(detached, request)
 	if err != nil {
@@ -153,7 +154,7 @@ func (s *Snapshot) GetMany(ctx context.Context, keys []string) (map[string]Entry
 	return foundEntries(s.read(ctx, keys))
 }
 
-// Scan is like [Client.Scan]. It keeps the snapshot alive while the loop takes an entry at least every ten minutes.
+// Scan is like [Client.Scan]. It keeps the snapshot alive while the loop takes an entry at least once a day.
 func (s *Snapshot) Scan(ctx context.Context, keys Range, options ...ReadOption) iter.Seq2[Entry, error] {
 	return scanIn(ctx, s, keys, options)
 }
@@ -200,63 +201,18 @@ func (s *Snapshot) read(ctx context.Context, keys []string) ([]ReadResult, error
 
 var errStaleView = invalid("Reads in a snapshot or a transaction are never stale; remove Stale")
 
-// scanSnapshot runs a scan in a snapshot of its own.
-func (c *Client) scanSnapshot(ctx context.Context, scan *scan, take pageFunc) error {
-	if scan.isStale() {
-		return errStaleView
-	}
-	prefix := scan.keys.Prefix
-	if hashTagOf(prefix) != prefix {
-		return c.openWithPage(ctx, scan, take)
-	}
-	s, err := c.snapshot(ctx, prefix, true)
-	if err != nil {
-		return err
-	}
-	stop := context.AfterFunc(ctx, func() { s.Close() })
-	defer func() {
-		// A cancelled caller does not wait.
-		if stop() {
-			s.Close()
-		}
-	}()
-	return s.runScan(ctx, scan, take)
-}
-
-// openWithPage runs a scan within one hash tag, whose first page opens the snapshot. A short scan thus takes a single
-// request.
-func (c *Client) openWithPage(ctx context.Context, scan *scan, take pageFunc) error {
-	running, stop := context.WithCancel(ctx)
-	defer stop()
-	var s *Snapshot
-	scan.request.Consistency = 0
-	return scan.run(take, func() (*norikvpb.ScanResponse, error) {
-		if s != nil {
-			return s.fetchPage(ctx, scan.request)
-		}
-		scan.request.OpenSnapshot = true
-		page, err := c.fetchPage(ctx, scan.request)
-		scan.request.OpenSnapshot = false
-		if len(page.View) > 0 {
-			s = c.newSnapshot(page.View, scan.keys.Prefix)
-			scan.request.View = page.View
-			// The caller does not wait for the close, which would double the time of a scan with a limit.
-			context.AfterFunc(running, func() { s.Close() })
-			go s.renew(running, scan)
-		}
-		return page, err
-	})
-}
-
 func (s *Snapshot) runScan(ctx context.Context, scan *scan, take pageFunc) error {
 	if scan.isStale() {
 		return errStaleView
+	}
+	if scan.noSnapshot {
+		return invalid("NoSnapshot does not apply in a snapshot; scan through the client")
 	}
 	has := func(bound string) bool { return strings.HasPrefix(bound, s.view.prefix) }
 	if keys := scan.keys; !has(keys.Prefix) && (!has(keys.Start) || !has(keys.End)) {
 		return invalid("The range reaches outside the snapshot's prefix; give the scan that prefix")
 	}
-	scan.request.View, scan.request.Consistency = s.view.bytes, 0
+	scan.request.View = s.view.bytes
 	running, stop := context.WithCancel(ctx)
 	defer stop()
 	go s.renew(running, scan)

@@ -20,19 +20,18 @@ const (
 func (w *network) startSnapshotScan(ctx context.Context, tokens <-chan bool) <-chan error {
 	db := w.connect()
 	result := start(func() error {
-		for _, err := range db.Scan(ctx, Range{All: true}, InSnapshot()) {
+		for _, err := range db.Scan(ctx, Range{All: true}) {
 			if err != nil || !<-tokens {
 				return err
 			}
 		}
 		return nil
 	})
-	w.serveTxn(openSnapshot+` implicit: true`, snapshotV)
 	n, frame := w.arrival()
-	if request := new(norikvpb.ScanRequest); proto.Unmarshal(frame.Scans[0], request) != nil || request.View == nil {
+	if request := new(norikvpb.ScanRequest); proto.Unmarshal(frame.Scans[0], request) != nil || !request.OpenSnapshot {
 		w.Errorf("the scan is %v", request)
 	}
-	page := parsed(new(norikvpb.ScanResponse), `entries {key: "a"} entries {key: "b"} next_token: "t"`)
+	page := parsed(new(norikvpb.ScanResponse), `entries {key: "a"} entries {key: "b"} next_token: "t" view: "v"`)
 	n.value(frame, must(proto.Marshal(page)))
 	return result
 }
@@ -103,14 +102,14 @@ func TestASnapshotSplitsLargeReadsAndEndsWithItsClient(t *testing.T) {
 func TestInSnapshotIsRefusedWhereItWouldHaveNoEffect(t *testing.T) {
 	simulate(t, oneNode, func(w *network) {
 		db := w.connect()
-		_, err := db.GetMany(w.Context(), []string{"a", "b"}, InSnapshot())
+		_, err := db.Get(w.Context(), "a", InSnapshot())
 		wantCode(w.T, err, ErrInvalidArgument)
 		_, err = db.Count(w.Context(), Range{All: true}, InSnapshot(), Stale(0))
 		wantCode(w.T, err, ErrInvalidArgument)
 	})
 }
 
-func TestTheFirstPageOfAHashTagOpensItsSnapshot(t *testing.T) {
+func TestTheFirstPageOpensTheSnapshotOfACount(t *testing.T) {
 	simulate(t, oneNode, func(w *network) {
 		db := w.connect()
 		servePage := func(opens bool, view, response string) {
@@ -122,8 +121,8 @@ func TestTheFirstPageOfAHashTagOpensItsSnapshot(t *testing.T) {
 			}
 			n.value(frame, must(proto.Marshal(parsed(new(norikvpb.ScanResponse), response))))
 		}
-		count := func() (int64, error) { return db.Count(w.Context(), Range{Prefix: "{t}"}, InSnapshot()) }
-		const prefix = ` snapshot_prefix: "{t}"`
+		count := func() (int64, error) { return db.Count(w.Context(), Range{Prefix: "t"}) }
+		const prefix = ` snapshot_prefix: "t"`
 
 		result := returning(w, 2, count)
 		servePage(true, "", `count: 2 covered {}`)

@@ -77,10 +77,15 @@ func Transact[T any](
 
 var errNilFunction = invalid("The function of Transact is nil")
 
-// TransactOption is [MaxAttempts] or [VersionsTo].
+// TransactOption is [MaxAttempts], [VersionsTo], [Linearizable] or [Lease].
 type TransactOption interface{ applyToTransact(*transactCall) error }
 
 func (o AttemptsOption) applyToTransact(call *transactCall) error { return call.limit(o) }
+
+func (o ReadOption) applyToTransact(call *transactCall) error {
+	call.readOptions = append(call.readOptions, o)
+	return nil
+}
 
 type versionsOption struct{ target *map[string]Version }
 
@@ -99,7 +104,8 @@ func (o versionsOption) applyToTransact(call *transactCall) error {
 // transactCall is the state that the runs of one transaction share.
 type transactCall struct {
 	*reruns
-	versions *map[string]Version
+	versions    *map[string]Version
+	readOptions []ReadOption
 	// conflict describes the latest conflict.
 	conflict string
 }
@@ -122,6 +128,10 @@ func (c *Client) TransactWithOptions(ctx context.Context, work func(tx *Tx) erro
 			return err
 		}
 	}
+	level, err := txnLevelOf(call.readOptions)
+	if err != nil {
+		return err
+	}
 	deadline := c.deadlineOf(ctx)
 	ctx, cancel := context.WithDeadline(ctx, deadline)
 	defer cancel()
@@ -137,7 +147,7 @@ func (c *Client) TransactWithOptions(ctx context.Context, work func(tx *Tx) erro
 			return errClosed
 		}
 		tx := &Tx{client: c, ctx: ctx, functionCtx: functionCtx, runs: call.reruns, opening: make(chan struct{}, 1)}
-		tx.number, tx.queueKey = uint32(call.conflicts+1), contended
+		tx.number, tx.queueKey, tx.level = uint32(call.conflicts+1), contended, level
 		err := tx.run(work)
 		failure := tx.failure
 		var written []WriteResult
@@ -211,6 +221,8 @@ type Tx struct {
 	// number counts the runs from 1, and queueKey names the latest conflict. The request that opens the view has both.
 	number   uint32
 	queueKey string
+	// level is in every request, because a view does not remember it.
+	level norikvpb.Consistency
 
 	// mu guards the other fields. Once hasEnded is set, only the commit changes any.
 	mu       sync.Mutex
@@ -345,7 +357,7 @@ func (tx *Tx) commit() ([]WriteResult, error) {
 }
 
 func (tx *Tx) submit(added []Check, writes []Operation) ([]WriteResult, error) {
-	txn := tx.client.Txn(tx.ctx).Then(writes...)
+	txn := tx.client.txnAt(tx.ctx, tx.level).Then(writes...)
 	for _, read := range tx.reads.list {
 		if read.Found {
 			txn.If(HasVersion(read.Key, read.Version))

@@ -164,6 +164,7 @@ func (tx *Tx) send(request *norikvpb.TxnRequest) (*norikvpb.TxnResponse, error) 
 
 // sendUnlessOpen is send, except that with onlyToOpen it sends nothing in a view that is open.
 func (tx *Tx) sendUnlessOpen(request *norikvpb.TxnRequest, onlyToOpen bool) (*norikvpb.TxnResponse, error) {
+	request.Consistency = tx.level
 	tx.opening <- struct{}{}
 	if request.View = tx.view; request.View != nil {
 		<-tx.opening
@@ -185,8 +186,8 @@ func (tx *Tx) runScan(ctx context.Context, s *scan, take pageFunc) error {
 	if s.isStale() {
 		return errStaleView
 	}
-	if s.inSnapshot {
-		return invalid("InSnapshot does not apply in a transaction, which already reads at one instant")
+	if s.inSnapshot || s.noSnapshot {
+		return invalid("InSnapshot and NoSnapshot do not apply in a transaction, which always reads at one instant")
 	}
 	var own *overlay
 	err := tx.use(func() (err error) {
@@ -221,7 +222,7 @@ func (tx *Tx) fetchPage(ctx context.Context, s *scan, hint string) (*norikvpb.Sc
 	if _, err := tx.sendUnlessOpen(opening, true); err != nil {
 		return nil, err
 	}
-	s.request.View, s.request.Consistency = tx.view, 0
+	s.request.View, s.request.Consistency = tx.view, cmp.Or(s.request.Consistency, tx.level)
 	page, err := tx.client.fetchPage(ctx, s.request)
 	if err == nil && page.Covered == nil {
 		return nil, &Error{Code: ErrInternal, Message: "The node did not report the range of a page"}

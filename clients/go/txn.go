@@ -122,7 +122,18 @@ type Txn struct {
 //		If(norikv.Absent("{show:7}:booking:ann")).
 //		Then(norikv.Put("{show:7}:booking:ann", seat), norikv.Increment("{show:7}:seats", -1, norikv.Min(0))).
 //		Commit()
-func (c *Client) Txn(ctx context.Context) *Txn { return &Txn{client: c, ctx: ctx} }
+//
+// The options are [Linearizable] and [Lease].
+func (c *Client) Txn(ctx context.Context, options ...ReadOption) *Txn {
+	level, err := txnLevelOf(options)
+	t := c.txnAt(ctx, level)
+	t.err = err
+	return t
+}
+
+func (c *Client) txnAt(ctx context.Context, level norikvpb.Consistency) *Txn {
+	return &Txn{client: c, ctx: ctx, request: norikvpb.TxnRequest{Consistency: level}}
+}
 
 // If adds checks, which must all hold.
 func (t *Txn) If(checks ...Check) *Txn {

@@ -30,9 +30,9 @@ var (
 // [ErrInvalidArgument].
 //
 // If change returns an error, Update writes nothing and returns that error unchanged. A nil value is an
-// [ErrInvalidArgument]; return []byte{} for an empty one. The options are [TTL], [KeepTTL] and [MaxAttempts].
-// The key keeps its expiry, unless TTL replaces it, or removes it with [NoExpiry]. current has the key's expiry, but
-// the returned entry does not.
+// [ErrInvalidArgument]; return []byte{} for an empty one. The options are [TTL], [KeepTTL], [MaxAttempts],
+// [Linearizable] and [Lease]. The key keeps its expiry, unless TTL replaces it, or removes it with [NoExpiry]. current
+// has the key's expiry, but the returned entry does not.
 //
 // After [KeepKey], Update returns current. After [DeleteKey], it returns the zero Entry.
 func (c *Client) Update(
@@ -41,12 +41,21 @@ func (c *Client) Update(
 	runs := newReruns(ctx, c.core, "update", "Return the new value, or use Transact and its Tx")
 	defer runs.end()
 	var putOptions []PutOption
+	var readOptions []ReadOption
 	for _, option := range options {
-		if attempts, ok := option.(AttemptsOption); !ok {
+		switch option := option.(type) {
+		case ReadOption:
+			readOptions = append(readOptions, option)
+		case AttemptsOption:
+			if err := runs.limit(option); err != nil {
+				return Entry{}, err
+			}
+		default:
 			putOptions = append(putOptions, option)
-		} else if err := runs.limit(attempts); err != nil {
-			return Entry{}, err
 		}
+	}
+	if _, err := txnLevelOf(readOptions); err != nil {
+		return Entry{}, err
 	}
 	template := Put(key, []byte{}, putOptions...)
 	switch {
@@ -61,7 +70,7 @@ func (c *Client) Update(
 	defer cancel()
 	for {
 		runs.startReading()
-		current, err := c.get(ctx, key, nil)
+		current, err := c.get(ctx, key, readOptions)
 		found := err == nil
 		if !found && !errors.Is(err, ErrNotFound) {
 			return Entry{}, err

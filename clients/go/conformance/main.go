@@ -45,7 +45,7 @@ type request struct {
 	All         bool      `json:"all"`
 	CancelAs    string    `json:"cancelAs"`
 
-	Snapshot bool      `json:"snapshot"`
+	Snapshot *bool     `json:"snapshot"`
 	JSON     any       `json:"json"`
 	Action   string    `json:"action"`
 	Steps    []request `json:"steps"`
@@ -222,6 +222,8 @@ func (r request) read() []norikv.ReadOption {
 	switch r.Consistency {
 	case "linearizable":
 		return []norikv.ReadOption{norikv.Linearizable()}
+	case "lease":
+		return []norikv.ReadOption{norikv.Lease()}
 	case "stale":
 		return []norikv.ReadOption{norikv.Stale(0)}
 	}
@@ -236,8 +238,10 @@ func (r request) forScan() []norikv.ReadOption {
 	if r.KeysOnly {
 		options = append(options, norikv.KeysOnly())
 	}
-	if r.Snapshot {
+	if r.Snapshot != nil && *r.Snapshot {
 		options = append(options, norikv.InSnapshot())
+	} else if r.Snapshot != nil {
+		options = append(options, norikv.NoSnapshot())
 	}
 	return options
 }
@@ -311,7 +315,7 @@ func perform(ctx context.Context, r request) (response, error) {
 	case "get":
 		return got(db.Get(ctx, string(r.Key), r.read()...))
 	case "getMany":
-		return r.gotMany(db.GetMany(ctx, stringsOf(r.Keys), r.read()...))
+		return r.gotMany(db.GetMany(ctx, stringsOf(r.Keys), r.forScan()...))
 	case "getJson":
 		var value any
 		err := db.GetJSON(ctx, string(r.Key), &value)
@@ -344,6 +348,9 @@ func perform(ctx context.Context, r request) (response, error) {
 		}
 		if r.MaxAttempts != nil {
 			options = append(options, norikv.MaxAttempts(*r.MaxAttempts))
+		}
+		for _, level := range r.read() {
+			options = append(options, level)
 		}
 		stored, err := db.Update(ctx, string(r.Key), r.increment, options...)
 		return response{"value": stored.Value, "version": stored.Version}, err
@@ -465,6 +472,9 @@ func main() {
 			}
 			if known := (*norikv.Error)(nil); errors.As(err, &known) {
 				failure := response{"code": known.Code, "message": known.Message}
+				if known.LastKey != "" {
+					failure["lastKey"] = []byte(known.LastKey)
+				}
 				if known.Current != (norikv.Version{}) {
 					failure["current"] = known.Current
 				}

@@ -70,7 +70,7 @@ func (r request) write() (norikv.Operation, error) {
 }
 
 func txn(ctx context.Context, db *norikv.Client, r request) (response, error) {
-	t := db.Txn(ctx).Get(stringsOf(r.Reads)...)
+	t := db.Txn(ctx, r.read()...).Get(stringsOf(r.Reads)...)
 	for _, each := range r.Checks {
 		check, err := each.build()
 		if err != nil {

@@ -47,9 +47,11 @@ func (r request) outside(inner request, isDetached bool) error {
 func snapshot(ctx context.Context, db *norikv.Client, r request) (response, error) {
 	open := db.Snapshot
 	if r.Prefix != nil {
-		open = func(ctx context.Context) (*norikv.Snapshot, error) { return db.SnapshotPrefix(ctx, string(r.Prefix)) }
+		open = func(ctx context.Context, options ...norikv.ReadOption) (*norikv.Snapshot, error) {
+			return db.SnapshotPrefix(ctx, string(r.Prefix), options...)
+		}
 	}
-	s, err := open(ctx)
+	s, err := open(ctx, r.read()...)
 	if err != nil {
 		return nil, err
 	}
@@ -79,6 +81,9 @@ func transact(ctx context.Context, db *norikv.Client, r request) (response, erro
 	options := []norikv.TransactOption{norikv.VersionsTo(&written)}
 	if r.MaxAttempts != nil {
 		options = append(options, norikv.MaxAttempts(*r.MaxAttempts))
+	}
+	for _, level := range r.read() {
+		options = append(options, level)
 	}
 	runs := 0
 	results, err := norikv.Transact(ctx, db, func(tx *norikv.Tx) ([]response, error) {

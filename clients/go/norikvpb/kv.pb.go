@@ -311,7 +311,9 @@ type OpenViewRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Kind  ViewKind               `protobuf:"varint,1,opt,name=kind,proto3,enum=norikv.v1.ViewKind" json:"kind,omitempty"`
 	// See TxnRequest.snapshot_prefix, or for a transaction view `scan_prefix`.
-	Prefix        []byte `protobuf:"bytes,2,opt,name=prefix,proto3" json:"prefix,omitempty"`
+	Prefix []byte `protobuf:"bytes,2,opt,name=prefix,proto3" json:"prefix,omitempty"`
+	// See TxnRequest.
+	Consistency   Consistency `protobuf:"varint,3,opt,name=consistency,proto3,enum=norikv.v1.Consistency" json:"consistency,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -358,6 +360,13 @@ func (x *OpenViewRequest) GetPrefix() []byte {
 		return x.Prefix
 	}
 	return nil
+}
+
+func (x *OpenViewRequest) GetConsistency() Consistency {
+	if x != nil {
+		return x.Consistency
+	}
+	return Consistency_CONSISTENCY_UNSPECIFIED
 }
 
 type OpenViewResponse struct {
@@ -953,11 +962,12 @@ type ScanRequest struct {
 	// The caller will delete these keys. The call fails with PERMISSION_DENIED unless it may write the whole range, so
 	// that a prefix delete is denied before it deletes anything.
 	ForDelete bool `protobuf:"varint,14,opt,name=for_delete,json=forDelete,proto3" json:"for_delete,omitempty"`
-	// Reads in this view. Any node serves the page, without NOT_LEADER. CONSISTENCY_STALE_OK is not allowed. A node of
-	// version 0.3 refuses `with_expiry` in a transaction view with INVALID_ARGUMENT.
+	// Reads in this view. Any node serves the page, without NOT_LEADER. CONSISTENCY_STALE_OK is not allowed.
 	View []byte `protobuf:"bytes,15,opt,name=view,proto3" json:"view,omitempty"`
 	// For a first page without `view`: opens an implicit snapshot of `prefix` (see TxnRequest), and reads the page in it.
-	OpenSnapshot  bool `protobuf:"varint,16,opt,name=open_snapshot,json=openSnapshot,proto3" json:"open_snapshot,omitempty"`
+	OpenSnapshot bool `protobuf:"varint,16,opt,name=open_snapshot,json=openSnapshot,proto3" json:"open_snapshot,omitempty"`
+	// With `open_snapshot`: the caller wants no more than `limit` keys in all, so a full page needs no `view`.
+	LimitIsTotal  bool `protobuf:"varint,17,opt,name=limit_is_total,json=limitIsTotal,proto3" json:"limit_is_total,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1100,6 +1110,13 @@ func (x *ScanRequest) GetView() []byte {
 func (x *ScanRequest) GetOpenSnapshot() bool {
 	if x != nil {
 		return x.OpenSnapshot
+	}
+	return false
+}
+
+func (x *ScanRequest) GetLimitIsTotal() bool {
+	if x != nil {
+		return x.LimitIsTotal
 	}
 	return false
 }
@@ -1298,8 +1315,11 @@ type TxnRequest struct {
 	// With `open_view` of a snapshot: it has only the keys with this prefix, and a read beyond them fails with
 	// INVALID_ARGUMENT. If the prefix contains a whole hash tag, opening needs only the Raft group of that tag.
 	SnapshotPrefix []byte `protobuf:"bytes,15,opt,name=snapshot_prefix,json=snapshotPrefix,proto3" json:"snapshot_prefix,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// How a leader confirms that it still leads, wherever this request reads without a log entry. CONSISTENCY_STALE_OK
+	// is not allowed. A view does not remember it.
+	Consistency   Consistency `protobuf:"varint,14,opt,name=consistency,proto3,enum=norikv.v1.Consistency" json:"consistency,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *TxnRequest) Reset() {
@@ -1428,6 +1448,13 @@ func (x *TxnRequest) GetSnapshotPrefix() []byte {
 		return x.SnapshotPrefix
 	}
 	return nil
+}
+
+func (x *TxnRequest) GetConsistency() Consistency {
+	if x != nil {
+		return x.Consistency
+	}
+	return Consistency_CONSISTENCY_UNSPECIFIED
 }
 
 // One poll of a lock's queue. clients/locks.md has the protocol.
@@ -2535,10 +2562,11 @@ var File_norikv_v1_kv_proto protoreflect.FileDescriptor
 
 const file_norikv_v1_kv_proto_rawDesc = "" +
 	"\n" +
-	"\x12norikv/v1/kv.proto\x12\tnorikv.v1\x1a\x15norikv/v1/types.proto\"R\n" +
+	"\x12norikv/v1/kv.proto\x12\tnorikv.v1\x1a\x15norikv/v1/types.proto\"\x8c\x01\n" +
 	"\x0fOpenViewRequest\x12'\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x13.norikv.v1.ViewKindR\x04kind\x12\x16\n" +
-	"\x06prefix\x18\x02 \x01(\fR\x06prefix\"&\n" +
+	"\x06prefix\x18\x02 \x01(\fR\x06prefix\x128\n" +
+	"\vconsistency\x18\x03 \x01(\x0e2\x16.norikv.v1.ConsistencyR\vconsistency\"&\n" +
 	"\x10OpenViewResponse\x12\x12\n" +
 	"\x04view\x18\x01 \x01(\fR\x04view\"&\n" +
 	"\x10CloseViewRequest\x12\x12\n" +
@@ -2575,7 +2603,7 @@ const file_norikv_v1_kv_proto_rawDesc = "" +
 	"\bidentity\x18\x03 \x01(\v2\x18.norikv.v1.WriteIdentityR\bidentity\"X\n" +
 	"\x0eDeleteResponse\x12\x18\n" +
 	"\adeleted\x18\x01 \x01(\bR\adeleted\x12,\n" +
-	"\aversion\x18\x02 \x01(\v2\x12.norikv.v1.VersionR\aversion\"\x96\x04\n" +
+	"\aversion\x18\x02 \x01(\v2\x12.norikv.v1.VersionR\aversion\"\xbc\x04\n" +
 	"\vScanRequest\x12\x16\n" +
 	"\x06prefix\x18\x01 \x01(\fR\x06prefix\x12\x19\n" +
 	"\x05start\x18\x02 \x01(\fH\x00R\x05start\x88\x01\x01\x12'\n" +
@@ -2596,7 +2624,8 @@ const file_norikv_v1_kv_proto_rawDesc = "" +
 	"\n" +
 	"for_delete\x18\x0e \x01(\bR\tforDelete\x12\x12\n" +
 	"\x04view\x18\x0f \x01(\fR\x04view\x12#\n" +
-	"\ropen_snapshot\x18\x10 \x01(\bR\fopenSnapshotB\b\n" +
+	"\ropen_snapshot\x18\x10 \x01(\bR\fopenSnapshot\x12$\n" +
+	"\x0elimit_is_total\x18\x11 \x01(\bR\flimitIsTotalB\b\n" +
 	"\x06_startB\x06\n" +
 	"\x04_end\"\x9c\x01\n" +
 	"\tScanEntry\x12\x10\n" +
@@ -2611,7 +2640,7 @@ const file_norikv_v1_kv_proto_rawDesc = "" +
 	"next_token\x18\x02 \x01(\fR\tnextToken\x12\x14\n" +
 	"\x05count\x18\x03 \x01(\x04R\x05count\x12-\n" +
 	"\acovered\x18\x04 \x01(\v2\x13.norikv.v1.KeyRangeR\acovered\x12\x12\n" +
-	"\x04view\x18\x05 \x01(\fR\x04view\"\x89\x04\n" +
+	"\x04view\x18\x05 \x01(\fR\x04view\"\xc3\x04\n" +
 	"\n" +
 	"TxnRequest\x12+\n" +
 	"\x06checks\x18\x01 \x03(\v2\x13.norikv.v1.TxnCheckR\x06checks\x12\x14\n" +
@@ -2630,7 +2659,8 @@ const file_norikv_v1_kv_proto_rawDesc = "" +
 	"\bimplicit\x18\v \x01(\bR\bimplicit\x12\x10\n" +
 	"\x03run\x18\f \x01(\rR\x03run\x12\x1c\n" +
 	"\tcontended\x18\r \x01(\fR\tcontended\x12'\n" +
-	"\x0fsnapshot_prefix\x18\x0f \x01(\fR\x0esnapshotPrefix\"i\n" +
+	"\x0fsnapshot_prefix\x18\x0f \x01(\fR\x0esnapshotPrefix\x128\n" +
+	"\vconsistency\x18\x0e \x01(\x0e2\x16.norikv.v1.ConsistencyR\vconsistency\"i\n" +
 	"\bLockWait\x12\x16\n" +
 	"\x06waiter\x18\x01 \x01(\fR\x06waiter\x12\x16\n" +
 	"\x06ticket\x18\x02 \x01(\x04R\x06ticket\x12\x17\n" +
@@ -2824,67 +2854,69 @@ var file_norikv_v1_kv_proto_goTypes = []any{
 	(*WatchResponse)(nil),     // 27: norikv.v1.WatchResponse
 	(*OperationFrame)(nil),    // 28: norikv.v1.OperationFrame
 	(*ResultFrame)(nil),       // 29: norikv.v1.ResultFrame
-	(*Version)(nil),           // 30: norikv.v1.Version
-	(*WriteIdentity)(nil),     // 31: norikv.v1.WriteIdentity
-	(Consistency)(0),          // 32: norikv.v1.Consistency
+	(Consistency)(0),          // 30: norikv.v1.Consistency
+	(*Version)(nil),           // 31: norikv.v1.Version
+	(*WriteIdentity)(nil),     // 32: norikv.v1.WriteIdentity
 	(*ErrorDetail)(nil),       // 33: norikv.v1.ErrorDetail
 }
 var file_norikv_v1_kv_proto_depIdxs = []int32{
 	0,  // 0: norikv.v1.OpenViewRequest.kind:type_name -> norikv.v1.ViewKind
-	30, // 1: norikv.v1.PutRequest.if_version:type_name -> norikv.v1.Version
-	31, // 2: norikv.v1.PutRequest.identity:type_name -> norikv.v1.WriteIdentity
-	30, // 3: norikv.v1.PutResponse.version:type_name -> norikv.v1.Version
-	32, // 4: norikv.v1.GetRequest.consistency:type_name -> norikv.v1.Consistency
-	30, // 5: norikv.v1.GetResponse.version:type_name -> norikv.v1.Version
-	30, // 6: norikv.v1.DeleteRequest.if_version:type_name -> norikv.v1.Version
-	31, // 7: norikv.v1.DeleteRequest.identity:type_name -> norikv.v1.WriteIdentity
-	30, // 8: norikv.v1.DeleteResponse.version:type_name -> norikv.v1.Version
-	32, // 9: norikv.v1.ScanRequest.consistency:type_name -> norikv.v1.Consistency
-	30, // 10: norikv.v1.ScanEntry.version:type_name -> norikv.v1.Version
-	17, // 11: norikv.v1.ScanResponse.entries:type_name -> norikv.v1.ScanEntry
-	9,  // 12: norikv.v1.ScanResponse.covered:type_name -> norikv.v1.KeyRange
-	21, // 13: norikv.v1.TxnRequest.checks:type_name -> norikv.v1.TxnCheck
-	22, // 14: norikv.v1.TxnRequest.writes:type_name -> norikv.v1.TxnWrite
-	31, // 15: norikv.v1.TxnRequest.identity:type_name -> norikv.v1.WriteIdentity
-	20, // 16: norikv.v1.TxnRequest.lock:type_name -> norikv.v1.LockWait
-	9,  // 17: norikv.v1.TxnRequest.unchanged:type_name -> norikv.v1.KeyRange
-	0,  // 18: norikv.v1.TxnRequest.open_view:type_name -> norikv.v1.ViewKind
-	2,  // 19: norikv.v1.TxnCheck.kind:type_name -> norikv.v1.TxnCheck.Kind
-	30, // 20: norikv.v1.TxnCheck.version:type_name -> norikv.v1.Version
-	3,  // 21: norikv.v1.TxnWrite.kind:type_name -> norikv.v1.TxnWrite.Kind
-	24, // 22: norikv.v1.TxnResponse.failure:type_name -> norikv.v1.TxnFailure
-	13, // 23: norikv.v1.TxnResponse.reads:type_name -> norikv.v1.GetResponse
-	25, // 24: norikv.v1.TxnResponse.writes:type_name -> norikv.v1.TxnWriteResult
-	4,  // 25: norikv.v1.TxnFailure.reason:type_name -> norikv.v1.TxnFailure.Reason
-	30, // 26: norikv.v1.TxnFailure.current:type_name -> norikv.v1.Version
-	30, // 27: norikv.v1.TxnWriteResult.version:type_name -> norikv.v1.Version
-	33, // 28: norikv.v1.ResultFrame.errors:type_name -> norikv.v1.ErrorDetail
-	1,  // 29: norikv.v1.ResultFrame.role:type_name -> norikv.v1.NodeRole
-	10, // 30: norikv.v1.Kv.Put:input_type -> norikv.v1.PutRequest
-	12, // 31: norikv.v1.Kv.Get:input_type -> norikv.v1.GetRequest
-	14, // 32: norikv.v1.Kv.Delete:input_type -> norikv.v1.DeleteRequest
-	16, // 33: norikv.v1.Kv.Scan:input_type -> norikv.v1.ScanRequest
-	19, // 34: norikv.v1.Kv.Txn:input_type -> norikv.v1.TxnRequest
-	26, // 35: norikv.v1.Kv.Watch:input_type -> norikv.v1.WatchRequest
-	28, // 36: norikv.v1.Kv.Batch:input_type -> norikv.v1.OperationFrame
-	28, // 37: norikv.v1.Kv.Pipeline:input_type -> norikv.v1.OperationFrame
-	5,  // 38: norikv.v1.Kv.OpenView:input_type -> norikv.v1.OpenViewRequest
-	7,  // 39: norikv.v1.Kv.CloseView:input_type -> norikv.v1.CloseViewRequest
-	11, // 40: norikv.v1.Kv.Put:output_type -> norikv.v1.PutResponse
-	13, // 41: norikv.v1.Kv.Get:output_type -> norikv.v1.GetResponse
-	15, // 42: norikv.v1.Kv.Delete:output_type -> norikv.v1.DeleteResponse
-	18, // 43: norikv.v1.Kv.Scan:output_type -> norikv.v1.ScanResponse
-	23, // 44: norikv.v1.Kv.Txn:output_type -> norikv.v1.TxnResponse
-	27, // 45: norikv.v1.Kv.Watch:output_type -> norikv.v1.WatchResponse
-	29, // 46: norikv.v1.Kv.Batch:output_type -> norikv.v1.ResultFrame
-	29, // 47: norikv.v1.Kv.Pipeline:output_type -> norikv.v1.ResultFrame
-	6,  // 48: norikv.v1.Kv.OpenView:output_type -> norikv.v1.OpenViewResponse
-	8,  // 49: norikv.v1.Kv.CloseView:output_type -> norikv.v1.CloseViewResponse
-	40, // [40:50] is the sub-list for method output_type
-	30, // [30:40] is the sub-list for method input_type
-	30, // [30:30] is the sub-list for extension type_name
-	30, // [30:30] is the sub-list for extension extendee
-	0,  // [0:30] is the sub-list for field type_name
+	30, // 1: norikv.v1.OpenViewRequest.consistency:type_name -> norikv.v1.Consistency
+	31, // 2: norikv.v1.PutRequest.if_version:type_name -> norikv.v1.Version
+	32, // 3: norikv.v1.PutRequest.identity:type_name -> norikv.v1.WriteIdentity
+	31, // 4: norikv.v1.PutResponse.version:type_name -> norikv.v1.Version
+	30, // 5: norikv.v1.GetRequest.consistency:type_name -> norikv.v1.Consistency
+	31, // 6: norikv.v1.GetResponse.version:type_name -> norikv.v1.Version
+	31, // 7: norikv.v1.DeleteRequest.if_version:type_name -> norikv.v1.Version
+	32, // 8: norikv.v1.DeleteRequest.identity:type_name -> norikv.v1.WriteIdentity
+	31, // 9: norikv.v1.DeleteResponse.version:type_name -> norikv.v1.Version
+	30, // 10: norikv.v1.ScanRequest.consistency:type_name -> norikv.v1.Consistency
+	31, // 11: norikv.v1.ScanEntry.version:type_name -> norikv.v1.Version
+	17, // 12: norikv.v1.ScanResponse.entries:type_name -> norikv.v1.ScanEntry
+	9,  // 13: norikv.v1.ScanResponse.covered:type_name -> norikv.v1.KeyRange
+	21, // 14: norikv.v1.TxnRequest.checks:type_name -> norikv.v1.TxnCheck
+	22, // 15: norikv.v1.TxnRequest.writes:type_name -> norikv.v1.TxnWrite
+	32, // 16: norikv.v1.TxnRequest.identity:type_name -> norikv.v1.WriteIdentity
+	20, // 17: norikv.v1.TxnRequest.lock:type_name -> norikv.v1.LockWait
+	9,  // 18: norikv.v1.TxnRequest.unchanged:type_name -> norikv.v1.KeyRange
+	0,  // 19: norikv.v1.TxnRequest.open_view:type_name -> norikv.v1.ViewKind
+	30, // 20: norikv.v1.TxnRequest.consistency:type_name -> norikv.v1.Consistency
+	2,  // 21: norikv.v1.TxnCheck.kind:type_name -> norikv.v1.TxnCheck.Kind
+	31, // 22: norikv.v1.TxnCheck.version:type_name -> norikv.v1.Version
+	3,  // 23: norikv.v1.TxnWrite.kind:type_name -> norikv.v1.TxnWrite.Kind
+	24, // 24: norikv.v1.TxnResponse.failure:type_name -> norikv.v1.TxnFailure
+	13, // 25: norikv.v1.TxnResponse.reads:type_name -> norikv.v1.GetResponse
+	25, // 26: norikv.v1.TxnResponse.writes:type_name -> norikv.v1.TxnWriteResult
+	4,  // 27: norikv.v1.TxnFailure.reason:type_name -> norikv.v1.TxnFailure.Reason
+	31, // 28: norikv.v1.TxnFailure.current:type_name -> norikv.v1.Version
+	31, // 29: norikv.v1.TxnWriteResult.version:type_name -> norikv.v1.Version
+	33, // 30: norikv.v1.ResultFrame.errors:type_name -> norikv.v1.ErrorDetail
+	1,  // 31: norikv.v1.ResultFrame.role:type_name -> norikv.v1.NodeRole
+	10, // 32: norikv.v1.Kv.Put:input_type -> norikv.v1.PutRequest
+	12, // 33: norikv.v1.Kv.Get:input_type -> norikv.v1.GetRequest
+	14, // 34: norikv.v1.Kv.Delete:input_type -> norikv.v1.DeleteRequest
+	16, // 35: norikv.v1.Kv.Scan:input_type -> norikv.v1.ScanRequest
+	19, // 36: norikv.v1.Kv.Txn:input_type -> norikv.v1.TxnRequest
+	26, // 37: norikv.v1.Kv.Watch:input_type -> norikv.v1.WatchRequest
+	28, // 38: norikv.v1.Kv.Batch:input_type -> norikv.v1.OperationFrame
+	28, // 39: norikv.v1.Kv.Pipeline:input_type -> norikv.v1.OperationFrame
+	5,  // 40: norikv.v1.Kv.OpenView:input_type -> norikv.v1.OpenViewRequest
+	7,  // 41: norikv.v1.Kv.CloseView:input_type -> norikv.v1.CloseViewRequest
+	11, // 42: norikv.v1.Kv.Put:output_type -> norikv.v1.PutResponse
+	13, // 43: norikv.v1.Kv.Get:output_type -> norikv.v1.GetResponse
+	15, // 44: norikv.v1.Kv.Delete:output_type -> norikv.v1.DeleteResponse
+	18, // 45: norikv.v1.Kv.Scan:output_type -> norikv.v1.ScanResponse
+	23, // 46: norikv.v1.Kv.Txn:output_type -> norikv.v1.TxnResponse
+	27, // 47: norikv.v1.Kv.Watch:output_type -> norikv.v1.WatchResponse
+	29, // 48: norikv.v1.Kv.Batch:output_type -> norikv.v1.ResultFrame
+	29, // 49: norikv.v1.Kv.Pipeline:output_type -> norikv.v1.ResultFrame
+	6,  // 50: norikv.v1.Kv.OpenView:output_type -> norikv.v1.OpenViewResponse
+	8,  // 51: norikv.v1.Kv.CloseView:output_type -> norikv.v1.CloseViewResponse
+	42, // [42:52] is the sub-list for method output_type
+	32, // [32:42] is the sub-list for method input_type
+	32, // [32:32] is the sub-list for extension type_name
+	32, // [32:32] is the sub-list for extension extendee
+	0,  // [0:32] is the sub-list for field type_name
 }
 
 func init() { file_norikv_v1_kv_proto_init() }

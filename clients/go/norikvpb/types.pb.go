@@ -27,9 +27,10 @@ const (
 type Consistency int32
 
 const (
-	// The default: CONSISTENCY_LEASE.
+	// The default: CONSISTENCY_LINEARIZABLE. A node of 0.7.0 takes it for CONSISTENCY_LEASE.
 	Consistency_CONSISTENCY_UNSPECIFIED Consistency = 0
-	// Linearizable, served under the leader's lease without a round trip to other replicas.
+	// Served under the leader's lease, without a round trip to other replicas. It is linearizable unless the leader's
+	// clocks stop while it is paused.
 	Consistency_CONSISTENCY_LEASE Consistency = 1
 	// Linearizable, confirmed by a quorum round (read index).
 	Consistency_CONSISTENCY_LINEARIZABLE Consistency = 2

@@ -1,0 +1,170 @@
+package norikv
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/norikv/norikv/clients/go/norikvpb"
+)
+
+const (
+	restartsMax = 8
+	// A request gives up on the first snapshot after its timeout divided by this.
+	firstTimeoutDivisor = 4
+)
+
+// restarts decides when a read that has delivered nothing starts again in a new snapshot.
+//
+// A snapshot is lost with the node that holds it, but a client cannot tell a stopped node from a slow one. Retrying
+// until the deadline would leave no time for a new snapshot. So requests get only a part of their timeout, until one
+// has exceeded that. Later ones get all of it, so that a slow cluster still completes the read.
+type restarts struct {
+	count       int
+	hasTimedOut bool
+}
+
+// limit returns the context for a request in an open snapshot.
+func (r *restarts) limit(ctx context.Context, c *Client) (context.Context, context.CancelFunc) {
+	if r.hasTimedOut {
+		return ctx, func() {}
+	}
+	return context.WithTimeout(ctx, min(time.Until(c.deadlineOf(ctx)), c.timeout)/firstTimeoutDivisor)
+}
+
+// allows reports whether to start again. wasOpen is false for the request that opens the snapshot, which had its whole
+// timeout.
+func (r *restarts) allows(err error, wasOpen bool) bool {
+	if errors.Is(err, ErrCompacted) {
+		r.count++
+		return r.count <= restartsMax
+	}
+	if !wasOpen || r.hasTimedOut || !isUnresponsive(err) {
+		return false
+	}
+	r.hasTimedOut = true
+	return true
+}
+
+func isUnresponsive(err error) bool {
+	return errors.Is(err, ErrUnavailable) || errors.Is(err, ErrDeadlineExceeded)
+}
+
+// scanInstant runs a client's scan or count at one instant. If the snapshot is lost before any entry was delivered, the
+// scan starts again. Afterwards it fails, because the remaining entries would be from another instant.
+func (c *Client) scanInstant(ctx context.Context, s *scan, take pageFunc) error {
+	if s.isStale() {
+		return errStaleView
+	}
+	var restarts restarts
+	for {
+		wasOpen, err := c.scanNewSnapshot(ctx, s, &restarts, take)
+		if err == nil {
+			return nil
+		}
+		if s.lastKey == "" && ctx.Err() == nil && restarts.allows(err, wasOpen) {
+			s.count, s.request.Token, s.request.View = 0, nil, nil
+			continue
+		}
+		if errors.Is(err, ErrCompacted) || (wasOpen && isUnresponsive(err)) {
+			return s.lost(err)
+		}
+		return err
+	}
+}
+
+// scanNewSnapshot opens a snapshot with the first page. The node keeps it only if a further page is needed, so a short
+// scan takes one request.
+func (c *Client) scanNewSnapshot(
+	ctx context.Context, s *scan, restarts *restarts, take pageFunc,
+) (wasOpen bool, err error) {
+	var snapshot *Snapshot
+	var stop context.CancelFunc
+	since, request := writeClock.Load(), s.request
+	first := func() (*norikvpb.ScanResponse, error) {
+		request.OpenSnapshot, request.LimitIsTotal = true, s.keys.Limit > 0 && int(request.Limit) == s.keys.Limit
+		page, err := c.fetchPage(ctx, request)
+		request.OpenSnapshot, request.LimitIsTotal = false, false
+		if err == nil && len(page.View) > 0 {
+			var running context.Context
+			running, stop = context.WithCancel(ctx)
+			snapshot, request.View = c.newSnapshot(page.View, s.keys.Prefix), page.View
+			// The caller does not wait for the close.
+			context.AfterFunc(running, func() { snapshot.Close() })
+			go snapshot.renew(running, s)
+		}
+		return page, err
+	}
+	defer func() {
+		if stop != nil {
+			stop()
+		}
+	}()
+	err = s.run(take, func() (page *norikvpb.ScanResponse, err error) {
+		switch {
+		case len(request.Token) == 0:
+			page, err = first()
+		case snapshot == nil:
+			return nil, &Error{Code: ErrInternal, Message: "The node has opened no snapshot"}
+		case s.lastKey == "":
+			limited, cancel := restarts.limit(ctx, c)
+			defer cancel()
+			page, err = snapshot.fetchPage(limited, request)
+		default:
+			page, err = snapshot.fetchPage(ctx, request)
+		}
+		if err == nil {
+			c.trackPage(ctx, since, s, page)
+		}
+		return page, err
+	})
+	return snapshot != nil, err
+}
+
+// lost adds the last key and the remedy to the error of a page.
+func (s *scan) lost(err error) error {
+	cause, ok := errors.AsType[*Error](err)
+	if !ok {
+		return err
+	}
+	what := "The read lost its snapshot. Try again, or read current data"
+	if s.lastKey != "" {
+		what = fmt.Sprintf("The scan lost its snapshot after key %s. Scan again, or read current data from that key on",
+			quoted(s.lastKey))
+	}
+	lost := *cause
+	lost.Message, lost.LastKey = what+" with norikv.NoSnapshot(). Cause: "+cause.Message, s.lastKey
+	return &lost
+}
+
+// getInstant uses one read-only transaction if the keys and their values fit in one, and otherwise a snapshot.
+func (c *Client) getInstant(ctx context.Context, keys []string, level norikvpb.Consistency) ([]ReadResult, error) {
+	deadline := c.deadlineOf(ctx)
+	if len(keys) <= txnOperationsMax {
+		result, err := c.txnAt(ctx, level).Get(keys...).Commit()
+		// The keys are valid, so a refusal means that their values are too large for one response.
+		if !errors.Is(err, ErrInvalidArgument) {
+			return result.Reads, err
+		}
+	}
+	ctx, cancel := context.WithDeadline(ctx, deadline)
+	defer cancel()
+	var restarts restarts
+	for {
+		s, err := c.snapshot(ctx, "", level)
+		if err != nil {
+			return nil, err
+		}
+		results, err := readInParts(keys, func(request *norikvpb.TxnRequest) (*norikvpb.TxnResponse, error) {
+			limited, cancel := restarts.limit(ctx, c)
+			defer cancel()
+			request.View = s.view.bytes
+			return c.sendToView(limited, request)
+		})
+		go s.Close()
+		if err == nil || ctx.Err() != nil || !restarts.allows(err, true) {
+			return results, err
+		}
+	}
+}

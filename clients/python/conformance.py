@@ -358,6 +358,7 @@ def failed(error: BaseException) -> Request:
     if not isinstance(error, NoriError):
         return {"error": {"code": CODES.get(type(error), type(error).__name__), "message": str(error)}}
     details = present(current=error.current and str(error.current), expiresAtMs=expiry_ms(error))
+    details |= present(lastKey=error.last_key and encode(error.last_key))
     return {"error": {"code": error.code, "message": error.message, "deleted": error.deleted, **details}}
 
 

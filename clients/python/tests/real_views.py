@@ -70,14 +70,14 @@ class SnapshotTest(ViewsTest):
         self.sent.reset_mock()
 
     def test_a_scan_reads_one_instant_across_pages(self) -> None:
-        scan = self.db.scan(prefix=self.key, snapshot=True)
+        scan = self.db.scan(prefix=self.key)
         next(scan)
         self.db.put(self.c, "2")
         self.assertEqual([(entry.key_text, entry.json()) for entry in scan], [(self.b, 1), (self.c, 1)])
         self.assert_closed_on_the_nodes()
 
     def test_a_dropped_scan_a_dropped_snapshot_and_a_closed_client_close_it(self) -> None:
-        next(self.db.scan(prefix=self.key, snapshot=True))
+        next(self.db.scan(prefix=self.key))
         self.assert_closed_on_the_nodes()
         self.assertEqual(len(list(self.db.snapshot().scan(prefix=self.key))), 3)
         self.assert_closed_on_the_nodes()
@@ -92,7 +92,7 @@ class SnapshotTest(ViewsTest):
             async with db.snapshot() as snapshot:
                 self.assertEqual(await snapshot.get_json(self.a), 1)
             self.assert_closed_on_the_nodes()
-            async for _ in db.scan(prefix=self.key, snapshot=True):
+            async for _ in db.scan(prefix=self.key):
                 break
             await asyncio.to_thread(self.assert_closed_on_the_nodes)
             # The request cannot be submitted while this thread holds the lock.
@@ -136,14 +136,9 @@ class SnapshotTest(ViewsTest):
         with self.db.snapshot() as snapshot:
             self.assertEqual(snapshot.get_many(self.keys), self.db.get_many(self.keys))
 
-    def test_only_the_snapshot_of_a_scan_is_implicit(self) -> None:
-        self.db.snapshot().close()
-        self.db.count(prefix=self.key, snapshot=True)
-        self.assertEqual([request.implicit for request in self.requests() if request.open_view], [False, True])
-
     def test_the_option_is_never_ignored(self) -> None:
         self.assertRaises(InvalidArgumentError, self.db.scan, snapshot=True, consistency="stale")
-        self.assertRaisesRegex(TypeError, "keyword argument .snapshot", self.db.get_many, self.keys, snapshot=True)
+        self.assertRaises(InvalidArgumentError, self.db.get_many, self.keys, snapshot=True, consistency="stale")
 
 
 class TransactTest(ViewsTest):

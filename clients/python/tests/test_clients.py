@@ -12,6 +12,7 @@ from fake_node import CLUSTER_ID, FakeNode, client_threads, eventually
 from opentelemetry.sdk.trace import TracerProvider
 
 import norikv
+from norikv._messages import ScanRequest
 
 
 class ClientsTest(unittest.TestCase):
@@ -27,6 +28,17 @@ class ClientsTest(unittest.TestCase):
             self.assertIsInstance(put.exception(), norikv.OutcomeUnknownError)
         self.assertRaisesRegex(norikv.NoriError, "CLIENT_CLOSED", db.get, "a")
         self.assert_threads_end()
+
+    def test_reads_name_their_level_because_older_nodes_take_zero_for_a_lease(self) -> None:
+        with norikv.Client(**self.options) as db:
+            db.get("a")
+            db.update("a", lambda _: norikv.KEEP)
+            db.get("a", consistency="lease")
+            db.count()
+            db.delete_prefix("a")
+        self.assertEqual(b"".join(frame.consistencies for frame in self.node.frames), bytes([2, 2, 1]))
+        scans = [ScanRequest.FromString(scan) for frame in self.node.frames for scan in frame.scans]
+        self.assertEqual([scan.consistency for scan in scans], [2, 2])
 
     def test_closing_an_asyncio_client_fails_a_sent_write_as_unknown(self) -> None:
         async def run() -> None:

@@ -28,7 +28,7 @@ class Receipt:
 
 def run(function: Callable[[Any], Any], kind: Any = norikv.Transaction) -> Any:
     """Runs a function up to its commit, and returns what ``transact`` would."""
-    transact = Transact(object(), LatestConflict(), function, None, False, Scope(1, 1, None))
+    transact = Transact(object(), LatestConflict(), function, None, False, 0, Scope(1, 1, None))
     with transact.running() as current:
         result = function(kind(None, current))
     current.check_failure()

@@ -63,7 +63,7 @@ def methods(target: Any) -> Iterator[tuple[str, Callable[..., Any]]]:
 
 def view_of(db: Any) -> SnapshotView:
     """The fake node opens no snapshots."""
-    return SnapshotView(db, _Lifetime(db._ready_engine(), db._scope(None), b"", False, b"view"))
+    return SnapshotView(db, _Lifetime(db._ready_engine(), db._scope(None), b"", view=b"view"))
 
 
 async def finish(call: Callable[..., Any], arguments: dict[str, Any]) -> None:

@@ -9,11 +9,12 @@ from typing import Any, Literal, Optional, Union, cast, overload
 
 from ._admission import BYTES_MAX, OPERATIONS_MAX
 from ._aio_views import AsyncSnapshot, AsyncTransaction, call_function
-from ._arguments import OMITTED, to_flag, to_json, to_prefix
+from ._arguments import OMITTED, to_consistency, to_flag, to_json, to_key, to_prefix, to_txn_level
 from ._changes import watch_request
 from ._core import Core
 from ._endpoints import Endpoints
 from ._engine import join
+from ._instant_reads import client_pages, get_at_one_instant, shows_one_instant
 from ._lease import Lease
 from ._lock import AsyncLock
 from ._loops import LoopBridge, LoopToken
@@ -25,7 +26,7 @@ from ._requests import Pages, Update, check_batch, check_keys, check_results
 from ._reruns import ENCLOSING, record_lock, track
 from ._rows import Delete, Get, Put, Row, scan_request
 from ._scheduler import Task
-from ._snapshots import client_pages, open_snapshot
+from ._snapshots import open_snapshot
 from ._tls import Tls
 from ._tokens import AsyncToken
 from ._transact import Transact
@@ -35,6 +36,7 @@ from ._types import (
     Committed,
     Consistency,
     CounterEntry,
+    CurrentConsistency,
     Deletion,
     Entry,
     KeyEntry,
@@ -97,7 +99,7 @@ class AsyncClient(Core):
         self,
         key: Bytes,
         *,
-        consistency: Consistency = "lease",
+        consistency: Consistency = "linearizable",
         max_staleness: Optional[Seconds] = None,
         timeout: Optional[Seconds] = None,
     ) -> Optional[Entry]:
@@ -113,7 +115,7 @@ class AsyncClient(Core):
         key: Bytes,
         default: Any = None,
         *,
-        consistency: Consistency = "lease",
+        consistency: Consistency = "linearizable",
         max_staleness: Optional[Seconds] = None,
         timeout: Optional[Seconds] = None,
     ) -> Any:
@@ -126,13 +128,19 @@ class AsyncClient(Core):
         self,
         keys: Iterable[Bytes],
         *,
-        consistency: Consistency = "lease",
+        snapshot: Optional[bool] = None,
+        consistency: Consistency = "linearizable",
         max_staleness: Optional[Seconds] = None,
         timeout: Optional[Seconds] = None,
     ) -> list[Optional[Entry]]:
-        """Reads many keys independently, and returns their entries in the order of ``keys``."""
-        rows = [Get(key, consistency, max_staleness) for key in check_keys(keys)]
-        return await self._each(rows, timeout)
+        """Reads many keys at one instant, and returns their entries in the order of ``keys``.
+
+        With ``snapshot=False`` or a stale level, each key is read separately.
+        """
+        given = [to_key(key) for key in check_keys(keys)]
+        if shows_one_instant(snapshot, to_consistency(consistency, max_staleness)[0]) and len(given) > 1:
+            return await self._drive(get_at_one_instant(self, given, to_txn_level(consistency), self._scope(timeout)))
+        return await self._each([Get(key, consistency, max_staleness) for key in given], timeout)
 
     @explained
     async def put(
@@ -192,6 +200,7 @@ class AsyncClient(Core):
         ttl: Optional[Seconds] = ...,
         keep_ttl: bool = ...,
         max_attempts: Optional[int] = ...,
+        consistency: CurrentConsistency = ...,
         timeout: Optional[Seconds] = ...,
     ) -> Entry: ...
 
@@ -204,6 +213,7 @@ class AsyncClient(Core):
         ttl: Optional[Seconds] = ...,
         keep_ttl: bool = ...,
         max_attempts: Optional[int] = ...,
+        consistency: CurrentConsistency = ...,
         timeout: Optional[Seconds] = ...,
     ) -> Optional[Entry]: ...
 
@@ -216,6 +226,7 @@ class AsyncClient(Core):
         ttl: Optional[Seconds] = OMITTED,
         keep_ttl: bool = OMITTED,
         max_attempts: Optional[int] = None,
+        consistency: CurrentConsistency = "linearizable",
         timeout: Optional[Seconds] = None,
     ) -> Optional[Entry]:
         """Replaces a value with ``function(entry)`` atomically, and returns the stored entry.
@@ -229,7 +240,7 @@ class AsyncClient(Core):
 
         :raises ConflictError: ``function`` has run ``max_attempts`` times, and the key has changed each time
         """
-        update = Update(self, key, function, ttl, keep_ttl, max_attempts, self._scope(timeout))
+        update = Update(self, key, function, ttl, keep_ttl, max_attempts, consistency, self._scope(timeout))
         return await self._update(update, function)
 
     @explained
@@ -241,10 +252,13 @@ class AsyncClient(Core):
         ttl: Optional[Seconds] = OMITTED,
         keep_ttl: bool = OMITTED,
         max_attempts: Optional[int] = None,
+        consistency: CurrentConsistency = "linearizable",
         timeout: Optional[Seconds] = None,
     ) -> Optional[Entry]:
         """Like :meth:`update`, but ``function`` gets the parsed value or ``None``, and its result is stored as JSON."""
-        update = Update(self, key, function, ttl, keep_ttl, max_attempts, self._scope(timeout), is_json=True)
+        update = Update(
+            self, key, function, ttl, keep_ttl, max_attempts, consistency, self._scope(timeout), is_json=True
+        )
         return await self._update(update, function)
 
     async def _update(self, update: Update, function: Callable[[Any], object]) -> Optional[Entry]:
@@ -309,7 +323,7 @@ class AsyncClient(Core):
         reverse: bool = ...,
         keys_only: Literal[False] = ...,
         with_expiry: bool = ...,
-        snapshot: bool = ...,
+        snapshot: Optional[bool] = ...,
         consistency: Consistency = ...,
         max_staleness: Optional[Seconds] = ...,
         timeout: Optional[Seconds] = ...,
@@ -327,7 +341,7 @@ class AsyncClient(Core):
         reverse: bool = ...,
         keys_only: Literal[True],
         with_expiry: bool = ...,
-        snapshot: bool = ...,
+        snapshot: Optional[bool] = ...,
         consistency: Consistency = ...,
         max_staleness: Optional[Seconds] = ...,
         timeout: Optional[Seconds] = ...,
@@ -345,7 +359,7 @@ class AsyncClient(Core):
         reverse: bool = ...,
         keys_only: bool,
         with_expiry: bool = ...,
-        snapshot: bool = ...,
+        snapshot: Optional[bool] = ...,
         consistency: Consistency = ...,
         max_staleness: Optional[Seconds] = ...,
         timeout: Optional[Seconds] = ...,
@@ -363,8 +377,8 @@ class AsyncClient(Core):
         reverse: bool = False,
         keys_only: bool = False,
         with_expiry: bool = False,
-        snapshot: bool = False,
-        consistency: Consistency = "lease",
+        snapshot: Optional[bool] = None,
+        consistency: Consistency = "linearizable",
         max_staleness: Optional[Seconds] = None,
         timeout: Optional[Seconds] = None,
     ) -> AsyncIterator[Union[Entry, KeyEntry]]:
@@ -373,7 +387,9 @@ class AsyncClient(Core):
         ``timeout`` applies to each page of up to 1,000 entries. With ``with_expiry``, the entries have ``expires_at``.
         With ``keys_only``, no values are read: each entry is a :class:`KeyEntry`, and a page has up to 10,000.
 
-        With ``snapshot``, all keys are read at one instant. That snapshot ends when the iterator ends or is dropped.
+        All keys are read at one instant, in a snapshot that ends when the iterator ends or is dropped. If that is lost
+        after the first entry, the error has the ``last_key`` that was delivered. With ``snapshot=False`` or a stale
+        level, each page has current data instead.
         """
         request = scan_request(
             prefix, start, start_after, end, reverse, keys_only, with_expiry, consistency, max_staleness
@@ -451,20 +467,23 @@ class AsyncClient(Core):
         keys_only: bool = False,
         with_expiry: bool = False,
         snapshot: bool = False,
-        consistency: Consistency = "lease",
+        consistency: Consistency = "linearizable",
         max_staleness: Optional[Seconds] = None,
         timeout: Optional[Seconds] = None,
     ) -> Page[Any]:
         """Reads up to ``limit`` entries of a :meth:`scan`, at most 10,000, and returns them with the next cursor.
 
         A cursor does not expire, and cannot leave the prefix and bounds, so it may come from an untrusted caller.
+        It reads at one instant only with ``snapshot=True``.
 
         :raises InvalidArgumentError: the cursor is damaged, or from another prefix or direction
         """
         request = scan_request(
             prefix, start, start_after, end, reverse, keys_only, with_expiry, consistency, max_staleness
         )
-        return await self._drive(client_pages(self, request, None, timeout, snapshot).page(limit, cursor))
+        return await self._drive(
+            client_pages(self, request, None, timeout, to_flag("snapshot", snapshot)).page(limit, cursor)
+        )
 
     @explained
     async def count(
@@ -474,14 +493,15 @@ class AsyncClient(Core):
         start: Optional[Bytes] = OMITTED,
         start_after: Optional[Bytes] = OMITTED,
         end: Optional[Bytes] = OMITTED,
-        snapshot: bool = False,
-        consistency: Consistency = "lease",
+        snapshot: Optional[bool] = None,
+        consistency: Consistency = "linearizable",
         max_staleness: Optional[Seconds] = None,
         timeout: Optional[Seconds] = None,
     ) -> int:
         """Counts the keys that :meth:`scan` would return, without reading values.
 
-        ``timeout`` applies to each page. With ``snapshot``, all keys are counted at one instant.
+        ``timeout`` applies to each page. All keys are counted at one instant, unless ``snapshot`` is false
+        or the level is stale.
         """
         request = scan_request(prefix, start, start_after, end, consistency=consistency, max_staleness=max_staleness)
         return await self._drive(client_pages(self, request, None, timeout, snapshot).count())
@@ -493,17 +513,23 @@ class AsyncClient(Core):
                     yield entry
 
     @explained
-    def snapshot(self, *, prefix: Bytes = OMITTED, timeout: Optional[Seconds] = None) -> Acquiring[AsyncSnapshot]:
+    def snapshot(
+        self,
+        *,
+        prefix: Bytes = OMITTED,
+        consistency: CurrentConsistency = "linearizable",
+        timeout: Optional[Seconds] = None,
+    ) -> Acquiring[AsyncSnapshot]:
         """Opens a snapshot, which has every write acknowledged so far: ``async with db.snapshot() as snapshot``.
 
         Close it soon, because the nodes keep overwritten values for it. ``timeout`` applies only to opening it.
         With ``prefix``, it has only those keys, and other reads raise ``InvalidArgumentError``. If the prefix contains
         a whole hash tag, the snapshot needs only that tag's Raft group.
         """
-        return Acquiring(self._snapshot(to_prefix(prefix), timeout))
+        return Acquiring(self._snapshot(to_prefix(prefix), to_txn_level(consistency), timeout))
 
-    async def _snapshot(self, prefix: bytes, timeout: Optional[Seconds]) -> AsyncSnapshot:
-        return AsyncSnapshot(self, await self._drive(open_snapshot(self, self._scope(timeout), prefix)))
+    async def _snapshot(self, prefix: bytes, level: int, timeout: Optional[Seconds]) -> AsyncSnapshot:
+        return AsyncSnapshot(self, await self._drive(open_snapshot(self, self._scope(timeout), prefix, level)))
 
     @overload
     async def transact(
@@ -511,6 +537,7 @@ class AsyncClient(Core):
         function: Callable[[AsyncTransaction], Awaitable[Result]],  # asyncio only
         *,
         max_attempts: Optional[int] = ...,
+        consistency: CurrentConsistency = ...,
         with_versions: Literal[False] = ...,
         timeout: Optional[Seconds] = ...,
     ) -> Result: ...
@@ -521,6 +548,7 @@ class AsyncClient(Core):
         function: Callable[[AsyncTransaction], Result],
         *,
         max_attempts: Optional[int] = ...,
+        consistency: CurrentConsistency = ...,
         with_versions: Literal[False] = ...,
         timeout: Optional[Seconds] = ...,
     ) -> Result: ...
@@ -531,6 +559,7 @@ class AsyncClient(Core):
         function: Callable[[AsyncTransaction], Awaitable[Result]],  # asyncio only
         *,
         max_attempts: Optional[int] = ...,
+        consistency: CurrentConsistency = ...,
         with_versions: Literal[True],
         timeout: Optional[Seconds] = ...,
     ) -> "Committed[Result]": ...
@@ -541,6 +570,7 @@ class AsyncClient(Core):
         function: Callable[[AsyncTransaction], Result],
         *,
         max_attempts: Optional[int] = ...,
+        consistency: CurrentConsistency = ...,
         with_versions: Literal[True],
         timeout: Optional[Seconds] = ...,
     ) -> "Committed[Result]": ...
@@ -551,6 +581,7 @@ class AsyncClient(Core):
         function: Callable[[AsyncTransaction], Awaitable[Result]],  # asyncio only
         *,
         max_attempts: Optional[int] = ...,
+        consistency: CurrentConsistency = ...,
         with_versions: bool,
         timeout: Optional[Seconds] = ...,
     ) -> "Union[Result, Committed[Result]]": ...
@@ -561,6 +592,7 @@ class AsyncClient(Core):
         function: Callable[[AsyncTransaction], Result],
         *,
         max_attempts: Optional[int] = ...,
+        consistency: CurrentConsistency = ...,
         with_versions: bool,
         timeout: Optional[Seconds] = ...,
     ) -> "Union[Result, Committed[Result]]": ...
@@ -571,6 +603,7 @@ class AsyncClient(Core):
         function: Callable[[AsyncTransaction], Any],
         *,
         max_attempts: Optional[int] = None,
+        consistency: CurrentConsistency = "linearizable",
         with_versions: bool = False,
         timeout: Optional[Seconds] = None,
     ) -> Any:
@@ -590,8 +623,8 @@ class AsyncClient(Core):
         :raises InvalidArgumentError: ``function`` left work unfinished, or could lose an update through the client
         :raises OutcomeUnknownError: the transaction may or may not have been applied
         """
-        scope = self._scope(timeout)
-        transact = Transact(self, self._latest_conflict, function, max_attempts, with_versions, scope)
+        level, scope = to_txn_level(consistency), self._scope(timeout)
+        transact = Transact(self, self._latest_conflict, function, max_attempts, with_versions, level, scope)
         with transact.reruns:
             while True:
                 self._ready_engine()
@@ -607,13 +640,14 @@ class AsyncClient(Core):
         checks: Iterable[Check] = (),
         reads: Iterable[Bytes] = (),
         writes: Iterable[Write] = (),
+        consistency: CurrentConsistency = "linearizable",
         timeout: Optional[Seconds] = None,
     ) -> TxnResult:
         """Checks, reads and writes any keys atomically. Checks and reads see the state before the writes.
 
         If a condition does not hold, nothing is written, and the result is falsy and names it in ``failed``.
         """
-        return await self._txn(Txn(checks, reads, writes), timeout)
+        return await self._txn(Txn(checks, reads, writes, consistency=to_txn_level(consistency)), timeout)
 
     @overload
     async def increment(

@@ -27,7 +27,10 @@ UINT32_MAX = 2**32 - 1
 
 Item = TypeVar("Item")
 
-_CONSISTENCIES = {"lease": 0, "linearizable": 2, "stale": 3}
+LEASE = 1
+LINEARIZABLE = 2
+_CONSISTENCIES = {"lease": LEASE, "linearizable": LINEARIZABLE, "stale": 3}
+"""None is 0, which a node of 0.7.0 takes for ``lease``."""
 STALE = _CONSISTENCIES["stale"]
 
 
@@ -166,6 +169,14 @@ def to_version(given: VersionLike, name: str = "if_version") -> Optional[Version
     if isinstance(given, (Entry, Deletion)):
         raise TypeError(f"{name} must be a Version, not {type(given).__name__}; pass its .version")
     raise TypeError(f"{name} must be a Version returned by put or get, or its text such as '3.14', not {given!r}")
+
+
+def to_txn_level(consistency: str) -> int:
+    """Returns the level of a transaction, an update or a snapshot, for a ``TxnRequest``. 0 means linearizable."""
+    if consistency not in ("linearizable", "lease"):
+        message = f"consistency is {consistency!r}; expected linearizable or lease, because this call is never stale"
+        raise InvalidArgumentError("INVALID_ARGUMENT", message)
+    return LEASE if consistency == "lease" else 0
 
 
 def to_consistency(consistency: Consistency, max_staleness: Optional[Seconds]) -> "tuple[int, int]":

@@ -88,7 +88,7 @@ class Frames:
             timeouts_ms=(shortest,) if max(timeouts) - shortest <= shortest >> 5 else timeouts,
         )
         # Even an empty column takes time to set, and most are empty.
-        if any(columns.consistencies):
+        if columns.consistencies:
             frame.consistencies = bytes(columns.consistencies)
         if any(columns.max_stalenesses_ms):
             frame.max_stalenesses_ms.extend(columns.max_stalenesses_ms)

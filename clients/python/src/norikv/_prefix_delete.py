@@ -3,7 +3,7 @@
 from types import TracebackType
 from typing import Optional
 
-from ._arguments import to_bound, to_flag
+from ._arguments import LINEARIZABLE, to_bound, to_flag
 from ._errors import NoriError, copy_error, error
 from ._foreign_errors import add_note
 from ._messages import ScanRequest
@@ -21,7 +21,9 @@ class PrefixDelete:
     """
 
     def __init__(self, prefix: Bytes, allows_all: bool, scope: Scope) -> None:
-        request = ScanRequest(prefix=to_bound("prefix", prefix), keys_only=True, for_delete=True)
+        request = ScanRequest(
+            prefix=to_bound("prefix", prefix), keys_only=True, for_delete=True, consistency=LINEARIZABLE
+        )
         if not to_flag("all", allows_all) and not request.prefix:
             raise error("INVALID_ARGUMENT", "The prefix is empty; to delete all keys, pass all=True")
         self._pages = Pages(request, None, scope)

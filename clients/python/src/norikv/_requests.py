@@ -5,7 +5,17 @@ import time
 from collections.abc import Callable, Iterable
 from typing import Any, Optional, Union
 
-from ._arguments import BATCH_BYTES_MAX, OMITTED, to_condition, to_json, to_keep_ttl, to_key, to_limit, to_ms
+from ._arguments import (
+    BATCH_BYTES_MAX,
+    OMITTED,
+    to_condition,
+    to_json,
+    to_keep_ttl,
+    to_key,
+    to_limit,
+    to_ms,
+    to_txn_level,
+)
 from ._cursors import apply_cursor, encode_cursor
 from ._errors import ConditionError, NoriError, copy_error, error
 from ._operations import Scope, jittered
@@ -13,7 +23,19 @@ from ._plans import Plan, send
 from ._reruns import Reruns
 from ._rows import Delete, Get, Put, Row, Scan, ScanPage
 from ._transactions import to_row
-from ._types import DELETE, INTEGER_MAX, KEEP, Bytes, Entry, KeyEntry, Page, Seconds, decode_json, quoted
+from ._types import (
+    DELETE,
+    INTEGER_MAX,
+    KEEP,
+    Bytes,
+    CurrentConsistency,
+    Entry,
+    KeyEntry,
+    Page,
+    Seconds,
+    decode_json,
+    quoted,
+)
 
 SCAN_PAGE = 1000
 KEYS_PAGE = 10_000
@@ -103,6 +125,7 @@ class Update:
         ttl: Optional[Seconds],
         keep_ttl: bool,
         max_attempts: Optional[int],
+        consistency: CurrentConsistency,
         scope: Scope,
         is_json: bool = False,
     ) -> None:
@@ -112,6 +135,8 @@ class Update:
         self._ttl = None if ttl is OMITTED else ttl
         to_ms("ttl", self._ttl, INTEGER_MAX)
         self._keep_ttl = ttl is OMITTED if keep_ttl in (OMITTED, None) else to_keep_ttl(keep_ttl, self._ttl)
+        to_txn_level(consistency)
+        self._consistency = consistency
         self._scope = scope
         self._is_json = is_json
         self.entry: Optional[Entry] = None
@@ -121,7 +146,7 @@ class Update:
     def read(self) -> Plan[Any]:
         """Returns the argument of the function."""
         self.reruns.start_reading()
-        self.entry = yield from send(_UpdateGet(self._key, "lease", None), self._scope)
+        self.entry = yield from send(_UpdateGet(self._key, self._consistency, None), self._scope)
         return decode_json(self._key, self.entry.value) if self.entry and self._is_json else self.entry
 
     def write(self, value: Any) -> Plan[bool]:

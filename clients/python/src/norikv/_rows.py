@@ -245,7 +245,7 @@ def scan_request(
     reverse: bool = False,
     keys_only: bool = False,
     with_expiry: bool = False,
-    consistency: Consistency = "lease",
+    consistency: Consistency = "linearizable",
     max_staleness: Optional[Seconds] = None,
 ) -> Any:
     """Builds the request fields that all pages of a scan share."""

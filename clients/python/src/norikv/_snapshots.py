@@ -7,7 +7,6 @@ import time
 from collections.abc import Generator, Iterator
 from typing import Any, Optional, Union
 
-from ._arguments import STALE, to_flag
 from ._core import Core
 from ._engine import Engine
 from ._errors import NoriError, closed_error, copy_error, error
@@ -21,8 +20,8 @@ from ._types import Entry, KeyEntry, Seconds
 from ._views import ViewTxn, opened_view, read_in_parts
 
 _RENEW_INTERVAL = 15.0
-_IDLE_RENEWALS_MAX = 40
-"""A scan whose consumer takes no entry during this many renewals, or ten minutes, counts as abandoned."""
+_IDLE_RENEWALS_MAX = 86_400 / _RENEW_INTERVAL
+"""A scan whose consumer takes no entry for a day counts as abandoned, even if its iterator is still referenced."""
 _CLOSE_TIMEOUT = 1.0
 """A snapshot that cannot be closed ends by itself, so nobody waits long for that."""
 
@@ -33,7 +32,7 @@ class _Lifetime(Task):
     Callers only set a flag to close it. So a finalizer or a cancelled task can do that, even before the view arrives.
     """
 
-    def __init__(self, engine: Engine, scope: Scope, prefix: bytes, is_implicit: bool, view: bytes = b"") -> None:
+    def __init__(self, engine: Engine, scope: Scope, prefix: bytes, level: int = 0, view: bytes = b"") -> None:
         super().__init__(engine.scheduler)
         self.view = view
         self.prefix = prefix
@@ -44,7 +43,7 @@ class _Lifetime(Task):
         """The IDs of the unfinished scans. A reference would keep a dropped scan alive."""
         self.idle_renewals = 0
         self._engine = engine
-        self._is_implicit = is_implicit
+        self._level = level
         self._scope = scope
 
     @property
@@ -61,7 +60,7 @@ class _Lifetime(Task):
 
     def run(self) -> Steps:
         if not self.view:
-            fields = {"implicit": self._is_implicit, "snapshot_prefix": self.prefix}
+            fields = {"consistency": self._level, "snapshot_prefix": self.prefix}
             opening = self._send(self._scope.timeout, open_view="VIEW_KIND_SNAPSHOT", **fields)
             self.view = opened_view((yield from opening))
             self.notify()
@@ -122,7 +121,15 @@ class SnapshotView:
         if not request.prefix.startswith(own) and not (request.start.startswith(own) and request.end.startswith(own)):
             advice = "Give the scan that prefix, or open a snapshot with a shorter one"
             raise error("INVALID_ARGUMENT", f"The range reaches outside the snapshot's prefix. {advice}")
-        return _SnapshotPages(self._client, request, limit, timeout, self)
+        return _SnapshotPages(request, limit, self._client._scope(timeout), self)
+
+    def renewing(self, scan: int, page: ScanPage) -> Iterator[Union[Entry, KeyEntry]]:
+        """Passes a page to the application, and renews the snapshot until the scan with this ID is closed."""
+        lifetime = self.lifetime
+        lifetime.scans.add(scan)
+        for entry in page:
+            lifetime.idle_renewals = 0
+            yield entry
 
     def close_soon(self) -> None:
         self.lifetime.close(error("INVALID_ARGUMENT", "The snapshot is closed. Finish its reads before you close it"))
@@ -133,10 +140,9 @@ class SnapshotView:
             yield Until(self.lifetime, lambda: self.lifetime.is_ended, time.monotonic() + _CLOSE_TIMEOUT)
 
 
-def open_snapshot(client: Core, scope: Scope, prefix: bytes, is_implicit: bool = False) -> Plan[SnapshotView]:
-    """An implicit snapshot serves one scan. At their limit of snapshots, the nodes may end it if it is idle."""
+def open_snapshot(client: Core, scope: Scope, prefix: bytes, level: int) -> Plan[SnapshotView]:
     engine = client._ready_engine()
-    lifetime = _Lifetime(engine, scope, prefix, is_implicit)
+    lifetime = _Lifetime(engine, scope, prefix, level)
     snapshot = SnapshotView(client, lifetime)
     try:
         client._start(lifetime)
@@ -149,66 +155,27 @@ def open_snapshot(client: Core, scope: Scope, prefix: bytes, is_implicit: bool =
         raise
 
 
-def _has_hash_tag(prefix: bytes) -> bool:
-    tag, end, _ = prefix.partition(b"{")[2].partition(b"}")
-    return bool(tag and end)
+def adopt_snapshot(client: Core, scope: Scope, prefix: bytes, view: bytes) -> SnapshotView:
+    """Takes over the snapshot that the first page of a scan has opened."""
+    lifetime = _Lifetime(client._ready_engine(), scope, prefix, view=view)
+    snapshot = SnapshotView(client, lifetime)
+    client._start(lifetime)
+    return snapshot
 
 
 class _SnapshotPages(Pages):
-    """A scan in a snapshot. Without one, its first page opens a snapshot, and its last page closes it."""
+    """A scan in a snapshot that the application has opened."""
 
-    def __init__(
-        self, client: Core, request: Any, limit: Optional[int], timeout: Optional[Seconds], view: Optional[SnapshotView]
-    ) -> None:
-        super().__init__(request, limit, client._scope(timeout))
-        self._client = client
+    def __init__(self, request: Any, limit: Optional[int], scope: Scope, view: SnapshotView) -> None:
+        super().__init__(request, limit, scope)
         self._view = view
-        self._owns_view = view is None
 
     def _fetch(self) -> Plan[ScanPage]:
-        if self._view is None:
-            if _has_hash_tag(self._request.prefix):
-                return (yield from self._open_with_page())
-            self._view = yield from open_snapshot(self._client, self._scope, self._request.prefix, is_implicit=True)
         self._request.view = self._view.token()
-        page = yield from super()._fetch()
-        if self._owns_view and not page.next_token:
-            self.close()
-        return page
-
-    def _open_with_page(self) -> Plan[ScanPage]:
-        """Within one hash tag, a short scan takes a single request."""
-        self._request.open_snapshot = True
-        page = yield from super()._fetch()
-        self._request.open_snapshot = False
-        if page.view:
-            lifetime = _Lifetime(self._client._ready_engine(), self._scope, self._request.prefix, True, page.view)
-            self._view = SnapshotView(self._client, lifetime)
-            self._client._start(lifetime)
-        return page
+        return super()._fetch()
 
     def entries(self, page: ScanPage) -> Iterator[Union[Entry, KeyEntry]]:
-        if self._view is None:
-            yield from page
-            return
-        lifetime = self._view.lifetime
-        lifetime.scans.add(id(self))
-        for entry in page:
-            lifetime.idle_renewals = 0
-            yield entry
+        return self._view.renewing(id(self), page)
 
     def close(self) -> None:
-        if self._view is not None:
-            self._view.lifetime.scans.discard(id(self))
-            if self._owns_view:
-                self._view.close_soon()
-
-
-def client_pages(client: Core, request: Any, limit: Optional[int], timeout: Optional[Seconds], snapshot: bool) -> Pages:
-    """Returns the pages of a client's scan or count."""
-    if not to_flag("snapshot", snapshot):
-        return Pages(request, limit, client._scope(timeout))
-    if request.consistency == STALE:
-        raise error("INVALID_ARGUMENT", "A snapshot is never stale; omit consistency")
-    request.ClearField("consistency")
-    return _SnapshotPages(client, request, limit, timeout, None)
+        self._view.lifetime.scans.discard(id(self))

@@ -9,11 +9,12 @@ from types import TracebackType
 from typing import Any, Literal, Optional, Union, cast, overload
 
 from ._admission import BYTES_MAX, OPERATIONS_MAX
-from ._arguments import OMITTED, to_flag, to_json, to_prefix
+from ._arguments import OMITTED, to_consistency, to_flag, to_json, to_key, to_prefix, to_txn_level
 from ._changes import watch_request
 from ._core import Core
 from ._endpoints import Endpoints
 from ._engine import join
+from ._instant_reads import client_pages, get_at_one_instant, shows_one_instant
 from ._lease import Lease
 from ._lock import Lock
 from ._operations import Call
@@ -23,7 +24,7 @@ from ._prefix_delete import PrefixDelete
 from ._requests import Pages, Update, check_batch, check_keys, check_results
 from ._reruns import ENCLOSING, record_lock, track
 from ._rows import Delete, Get, Put, Row, scan_request
-from ._snapshots import client_pages, open_snapshot
+from ._snapshots import open_snapshot
 from ._sync_views import Snapshot, Transaction, call_function
 from ._tls import Tls
 from ._tokens import Token
@@ -34,6 +35,7 @@ from ._types import (
     Committed,
     Consistency,
     CounterEntry,
+    CurrentConsistency,
     Deletion,
     Entry,
     KeyEntry,
@@ -110,7 +112,7 @@ class Client(Core):
         self,
         key: Bytes,
         *,
-        consistency: Consistency = "lease",
+        consistency: Consistency = "linearizable",
         max_staleness: Optional[Seconds] = None,
         timeout: Optional[Seconds] = None,
     ) -> Optional[Entry]:
@@ -126,7 +128,7 @@ class Client(Core):
         key: Bytes,
         default: Any = None,
         *,
-        consistency: Consistency = "lease",
+        consistency: Consistency = "linearizable",
         max_staleness: Optional[Seconds] = None,
         timeout: Optional[Seconds] = None,
     ) -> Any:
@@ -139,13 +141,19 @@ class Client(Core):
         self,
         keys: Iterable[Bytes],
         *,
-        consistency: Consistency = "lease",
+        snapshot: Optional[bool] = None,
+        consistency: Consistency = "linearizable",
         max_staleness: Optional[Seconds] = None,
         timeout: Optional[Seconds] = None,
     ) -> list[Optional[Entry]]:
-        """Reads many keys independently, and returns their entries in the order of ``keys``."""
-        rows = [Get(key, consistency, max_staleness) for key in check_keys(keys)]
-        return self._each(rows, timeout)
+        """Reads many keys at one instant, and returns their entries in the order of ``keys``.
+
+        With ``snapshot=False`` or a stale level, each key is read separately.
+        """
+        given = [to_key(key) for key in check_keys(keys)]
+        if shows_one_instant(snapshot, to_consistency(consistency, max_staleness)[0]) and len(given) > 1:
+            return self._drive(get_at_one_instant(self, given, to_txn_level(consistency), self._scope(timeout)))
+        return self._each([Get(key, consistency, max_staleness) for key in given], timeout)
 
     @explained
     def put(
@@ -205,6 +213,7 @@ class Client(Core):
         ttl: Optional[Seconds] = ...,
         keep_ttl: bool = ...,
         max_attempts: Optional[int] = ...,
+        consistency: CurrentConsistency = ...,
         timeout: Optional[Seconds] = ...,
     ) -> Entry: ...
 
@@ -217,6 +226,7 @@ class Client(Core):
         ttl: Optional[Seconds] = ...,
         keep_ttl: bool = ...,
         max_attempts: Optional[int] = ...,
+        consistency: CurrentConsistency = ...,
         timeout: Optional[Seconds] = ...,
     ) -> Optional[Entry]: ...
 
@@ -229,6 +239,7 @@ class Client(Core):
         ttl: Optional[Seconds] = OMITTED,
         keep_ttl: bool = OMITTED,
         max_attempts: Optional[int] = None,
+        consistency: CurrentConsistency = "linearizable",
         timeout: Optional[Seconds] = None,
     ) -> Optional[Entry]:
         """Replaces a value with ``function(entry)`` atomically, and returns the stored entry.
@@ -242,7 +253,7 @@ class Client(Core):
 
         :raises ConflictError: ``function`` has run ``max_attempts`` times, and the key has changed each time
         """
-        update = Update(self, key, function, ttl, keep_ttl, max_attempts, self._scope(timeout))
+        update = Update(self, key, function, ttl, keep_ttl, max_attempts, consistency, self._scope(timeout))
         return self._update(update, function)
 
     @explained
@@ -254,10 +265,13 @@ class Client(Core):
         ttl: Optional[Seconds] = OMITTED,
         keep_ttl: bool = OMITTED,
         max_attempts: Optional[int] = None,
+        consistency: CurrentConsistency = "linearizable",
         timeout: Optional[Seconds] = None,
     ) -> Optional[Entry]:
         """Like :meth:`update`, but ``function`` gets the parsed value or ``None``, and its result is stored as JSON."""
-        update = Update(self, key, function, ttl, keep_ttl, max_attempts, self._scope(timeout), is_json=True)
+        update = Update(
+            self, key, function, ttl, keep_ttl, max_attempts, consistency, self._scope(timeout), is_json=True
+        )
         return self._update(update, function)
 
     def _update(self, update: Update, function: Callable[[Any], object]) -> Optional[Entry]:
@@ -317,7 +331,7 @@ class Client(Core):
         reverse: bool = ...,
         keys_only: Literal[False] = ...,
         with_expiry: bool = ...,
-        snapshot: bool = ...,
+        snapshot: Optional[bool] = ...,
         consistency: Consistency = ...,
         max_staleness: Optional[Seconds] = ...,
         timeout: Optional[Seconds] = ...,
@@ -335,7 +349,7 @@ class Client(Core):
         reverse: bool = ...,
         keys_only: Literal[True],
         with_expiry: bool = ...,
-        snapshot: bool = ...,
+        snapshot: Optional[bool] = ...,
         consistency: Consistency = ...,
         max_staleness: Optional[Seconds] = ...,
         timeout: Optional[Seconds] = ...,
@@ -353,7 +367,7 @@ class Client(Core):
         reverse: bool = ...,
         keys_only: bool,
         with_expiry: bool = ...,
-        snapshot: bool = ...,
+        snapshot: Optional[bool] = ...,
         consistency: Consistency = ...,
         max_staleness: Optional[Seconds] = ...,
         timeout: Optional[Seconds] = ...,
@@ -371,8 +385,8 @@ class Client(Core):
         reverse: bool = False,
         keys_only: bool = False,
         with_expiry: bool = False,
-        snapshot: bool = False,
-        consistency: Consistency = "lease",
+        snapshot: Optional[bool] = None,
+        consistency: Consistency = "linearizable",
         max_staleness: Optional[Seconds] = None,
         timeout: Optional[Seconds] = None,
     ) -> Iterator[Union[Entry, KeyEntry]]:
@@ -381,7 +395,9 @@ class Client(Core):
         ``timeout`` applies to each page of up to 1,000 entries. With ``with_expiry``, the entries have ``expires_at``.
         With ``keys_only``, no values are read: each entry is a :class:`KeyEntry`, and a page has up to 10,000.
 
-        With ``snapshot``, all keys are read at one instant. That snapshot ends when the iterator ends or is dropped.
+        All keys are read at one instant, in a snapshot that ends when the iterator ends or is dropped. If that is lost
+        after the first entry, the error has the ``last_key`` that was delivered. With ``snapshot=False`` or a stale
+        level, each page has current data instead.
         """
         request = scan_request(
             prefix, start, start_after, end, reverse, keys_only, with_expiry, consistency, max_staleness
@@ -459,20 +475,23 @@ class Client(Core):
         keys_only: bool = False,
         with_expiry: bool = False,
         snapshot: bool = False,
-        consistency: Consistency = "lease",
+        consistency: Consistency = "linearizable",
         max_staleness: Optional[Seconds] = None,
         timeout: Optional[Seconds] = None,
     ) -> Page[Any]:
         """Reads up to ``limit`` entries of a :meth:`scan`, at most 10,000, and returns them with the next cursor.
 
         A cursor does not expire, and cannot leave the prefix and bounds, so it may come from an untrusted caller.
+        It reads at one instant only with ``snapshot=True``.
 
         :raises InvalidArgumentError: the cursor is damaged, or from another prefix or direction
         """
         request = scan_request(
             prefix, start, start_after, end, reverse, keys_only, with_expiry, consistency, max_staleness
         )
-        return self._drive(client_pages(self, request, None, timeout, snapshot).page(limit, cursor))
+        return self._drive(
+            client_pages(self, request, None, timeout, to_flag("snapshot", snapshot)).page(limit, cursor)
+        )
 
     @explained
     def count(
@@ -482,14 +501,15 @@ class Client(Core):
         start: Optional[Bytes] = OMITTED,
         start_after: Optional[Bytes] = OMITTED,
         end: Optional[Bytes] = OMITTED,
-        snapshot: bool = False,
-        consistency: Consistency = "lease",
+        snapshot: Optional[bool] = None,
+        consistency: Consistency = "linearizable",
         max_staleness: Optional[Seconds] = None,
         timeout: Optional[Seconds] = None,
     ) -> int:
         """Counts the keys that :meth:`scan` would return, without reading values.
 
-        ``timeout`` applies to each page. With ``snapshot``, all keys are counted at one instant.
+        ``timeout`` applies to each page. All keys are counted at one instant, unless ``snapshot`` is false
+        or the level is stale.
         """
         request = scan_request(prefix, start, start_after, end, consistency=consistency, max_staleness=max_staleness)
         return self._drive(client_pages(self, request, None, timeout, snapshot).count())
@@ -500,17 +520,23 @@ class Client(Core):
                 yield from pages.entries(page)
 
     @explained
-    def snapshot(self, *, prefix: Bytes = OMITTED, timeout: Optional[Seconds] = None) -> Snapshot:
+    def snapshot(
+        self,
+        *,
+        prefix: Bytes = OMITTED,
+        consistency: CurrentConsistency = "linearizable",
+        timeout: Optional[Seconds] = None,
+    ) -> Snapshot:
         """Opens a snapshot, which has every write acknowledged so far: ``with db.snapshot() as snapshot``.
 
         Close it soon, because the nodes keep overwritten values for it. ``timeout`` applies only to opening it.
         With ``prefix``, it has only those keys, and other reads raise ``InvalidArgumentError``. If the prefix contains
         a whole hash tag, the snapshot needs only that tag's Raft group.
         """
-        return self._snapshot(to_prefix(prefix), timeout)
+        return self._snapshot(to_prefix(prefix), to_txn_level(consistency), timeout)
 
-    def _snapshot(self, prefix: bytes, timeout: Optional[Seconds]) -> Snapshot:
-        return Snapshot(self, self._drive(open_snapshot(self, self._scope(timeout), prefix)))
+    def _snapshot(self, prefix: bytes, level: int, timeout: Optional[Seconds]) -> Snapshot:
+        return Snapshot(self, self._drive(open_snapshot(self, self._scope(timeout), prefix, level)))
 
     @overload
     def transact(
@@ -518,6 +544,7 @@ class Client(Core):
         function: Callable[[Transaction], Result],
         *,
         max_attempts: Optional[int] = ...,
+        consistency: CurrentConsistency = ...,
         with_versions: Literal[False] = ...,
         timeout: Optional[Seconds] = ...,
     ) -> Result: ...
@@ -528,6 +555,7 @@ class Client(Core):
         function: Callable[[Transaction], Result],
         *,
         max_attempts: Optional[int] = ...,
+        consistency: CurrentConsistency = ...,
         with_versions: Literal[True],
         timeout: Optional[Seconds] = ...,
     ) -> "Committed[Result]": ...
@@ -538,6 +566,7 @@ class Client(Core):
         function: Callable[[Transaction], Result],
         *,
         max_attempts: Optional[int] = ...,
+        consistency: CurrentConsistency = ...,
         with_versions: bool,
         timeout: Optional[Seconds] = ...,
     ) -> "Union[Result, Committed[Result]]": ...
@@ -548,6 +577,7 @@ class Client(Core):
         function: Callable[[Transaction], Any],
         *,
         max_attempts: Optional[int] = None,
+        consistency: CurrentConsistency = "linearizable",
         with_versions: bool = False,
         timeout: Optional[Seconds] = None,
     ) -> Any:
@@ -567,8 +597,8 @@ class Client(Core):
         :raises InvalidArgumentError: ``function`` left work unfinished, or could lose an update through the client
         :raises OutcomeUnknownError: the transaction may or may not have been applied
         """
-        scope = self._scope(timeout)
-        transact = Transact(self, self._latest_conflict, function, max_attempts, with_versions, scope)
+        level, scope = to_txn_level(consistency), self._scope(timeout)
+        transact = Transact(self, self._latest_conflict, function, max_attempts, with_versions, level, scope)
         with transact.reruns:
             while True:
                 self._ready_engine()
@@ -584,13 +614,14 @@ class Client(Core):
         checks: Iterable[Check] = (),
         reads: Iterable[Bytes] = (),
         writes: Iterable[Write] = (),
+        consistency: CurrentConsistency = "linearizable",
         timeout: Optional[Seconds] = None,
     ) -> TxnResult:
         """Checks, reads and writes any keys atomically. Checks and reads see the state before the writes.
 
         If a condition does not hold, nothing is written, and the result is falsy and names it in ``failed``.
         """
-        return self._txn(Txn(checks, reads, writes), timeout)
+        return self._txn(Txn(checks, reads, writes, consistency=to_txn_level(consistency)), timeout)
 
     @overload
     def increment(

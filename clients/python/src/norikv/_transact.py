@@ -11,7 +11,7 @@ from concurrent.futures import Future
 from types import AsyncGeneratorType, CoroutineType, GeneratorType
 from typing import Any, Optional, Union, cast, get_args
 
-from ._arguments import to_flag
+from ._arguments import LINEARIZABLE, to_flag
 from ._errors import ConflictError, DeadlineExceededError, InvalidArgumentError, NoriError, copy_error, error
 from ._foreign_errors import contextmanager
 from ._increment_result import refuse_if_caused, without_increment_results
@@ -54,6 +54,7 @@ class Transact:
         function: Callable[..., object],
         max_attempts: Optional[int],
         with_versions: bool,
+        level: int,
         scope: Scope,
     ) -> None:
         if not callable(function):
@@ -61,6 +62,7 @@ class Transact:
         remedy = "Write through tx, and pass tx to helpers instead of nesting transact"
         self.reruns = Reruns(client, max_attempts, "transaction", remedy)
         self.scope = scope
+        self._level = level
         self._with_versions = to_flag("with_versions", with_versions)
         self._conflict = ""
         self._latest_conflict = latest_conflict
@@ -70,7 +72,7 @@ class Transact:
 
     @contextmanager
     def running(self) -> Iterator["Run"]:
-        run = Run(self.scope, self.reruns, self._contended)
+        run = Run(self.scope, self.reruns, self._contended, self._level)
         try:
             yield run
         except Exception as raised:
@@ -158,7 +160,7 @@ class Run(Notifier):
     - A run with a failed request never commits, even if the function has caught the error.
     """
 
-    def __init__(self, scope: Scope, reruns: Reruns, latest_conflict: bytes) -> None:
+    def __init__(self, scope: Scope, reruns: Reruns, latest_conflict: bytes, level: int) -> None:
         super().__init__()
         self.reruns = reruns
         reruns.reads = ClientReads()
@@ -176,6 +178,8 @@ class Run(Notifier):
         self.on_use: Optional[Callable[[], None]] = None
         """Called by each thread or task that uses the run."""
         self._scope = scope
+        self._level = level
+        """It is in every request, because a view does not remember it."""
         self._hints: dict[str, Any] = {"run": reruns.conflicts + 1, "contended": latest_conflict}
         self._pid = os.getpid()
         self._view = b""
@@ -282,7 +286,7 @@ class Run(Notifier):
         opening = ([request.start], b"") if request.start and request.start == request.end else ([], hint)
         with self._reading(), self._requesting(hint, subject, lambda key: is_in_scan(request, key)):
             yield from self._fetch(lambda: bool(self._view), opening)
-            request.view = self._view
+            request.view, request.consistency = self._view, self._level or LINEARIZABLE
             page: ScanPage = yield from send(Scan(request), self._scope)
             if page.covered is None:
                 raise error("INTERNAL", "A node did not report the range of a page")
@@ -321,7 +325,8 @@ class Run(Notifier):
         checks = [*read, *self.writes.checks, *(Check(key, present=True) for key in self.writes.touched)]
         unchanged = [covered for covered, _, _ in self._ranges]
         try:
-            response = yield from send(ViewTxn(checks, (), writes, view=self._view, unchanged=unchanged), self._scope)
+            row = ViewTxn(checks, (), writes, view=self._view, unchanged=unchanged, consistency=self._level)
+            response = yield from send(row, self._scope)
         except DeadlineExceededError as failure:
             self.failure = failure
             raise
@@ -370,9 +375,15 @@ class Run(Notifier):
 
     def _read(self, keys: list[bytes], scan_prefix: bytes = b"") -> Plan[Any]:
         if self._view:
-            return (yield from send(ViewTxn(reads=keys, view=self._view), self._scope))
+            return (yield from send(ViewTxn(reads=keys, view=self._view, consistency=self._level), self._scope))
         self.reruns.start_reading()
-        row = ViewTxn(reads=keys, open_view="VIEW_KIND_TRANSACTION", scan_prefix=scan_prefix, **self._hints)
+        row = ViewTxn(
+            reads=keys,
+            open_view="VIEW_KIND_TRANSACTION",
+            scan_prefix=scan_prefix,
+            consistency=self._level,
+            **self._hints,
+        )
         call = Call((row,), self._scope)
         # The node may queue the request behind conflicting runs. That wait must not be mistaken for a stall.
         call.affinity, call.operations[0].hold = row.key, min(_OPEN_HOLD_MAX, self._scope.timeout / 2)

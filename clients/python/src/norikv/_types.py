@@ -24,9 +24,12 @@ Seconds = Union[float, timedelta]
 Consistency = Literal["lease", "linearizable", "stale"]
 """The consistency level of a read.
 
-``lease`` is linearizable under the leader's lease. ``linearizable`` is confirmed by a quorum, without relying on
-clocks. ``stale`` is served from any replica's applied state.
+``linearizable`` is confirmed by a quorum, without relying on clocks. ``lease`` saves that round trip, but may be
+outdated if the leader's clocks have stopped during a pause. ``stale`` is served from any replica's applied state.
 """
+
+CurrentConsistency = Literal["lease", "linearizable"]
+"""The consistency level of a transaction, an update or a snapshot, which is never stale."""
 
 
 class Version(NamedTuple):
@@ -223,6 +226,8 @@ class NoriError(Exception):
     """For ``OUT_OF_RANGE``: when the counter expires, in Unix seconds of cluster time."""
     results: "Sequence[Union[Written, NoriError]]"
     """For a non-atomic batch: the result or error of each operation."""
+    last_key: Optional[bytes] = None
+    """For a scan that has lost its snapshot: the last key that it delivered."""
     deleted: int = 0
     """For ``delete_prefix``: how many keys it had deleted. With ``OUTCOME_UNKNOWN``, this is a lower bound."""
 

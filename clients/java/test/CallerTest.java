@@ -59,7 +59,7 @@ final class CallerTest {
       db.getAsync("b");
       fails(Code.RESOURCE_EXHAUSTED, db.getAsync("c"));
       fails(Code.DEADLINE_EXCEEDED, () -> db.withTimeout(Duration.ofMillis(20)).put("c", "value"));
-      var waiting = Checks.inThread(() -> db.getAll(List.of("d", "e", "f")));
+      var waiting = Checks.inThread(() -> db.getEach(List.of("d", "e", "f")));
       for (String key : List.of("a", "b", "d", "e", "f")) {
         Row row = node.next();
         check(row.key().equals(key), key + " is next");
@@ -180,9 +180,9 @@ final class CallerTest {
       Scope scope =
           Span.wrap(SpanContext.create(trace, span, TraceFlags.getSampled(), TraceState.getDefault())).makeCurrent();
       db.put("key", "value");
-      db.getAll(List.of("a", "b"));
+      db.getEach(List.of("a", "b"));
       db.updateAsync("key", found -> "value").join();
-      Scan scan = db.scan();
+      Scan scan = db.scan().snapshot(false);
       scope.close();
       check(scan.stream().spliterator().hasCharacteristics(Spliterator.ORDERED), "a scan is ordered");
       eventually("the page is requested", () -> node.rows.size() == 7);

@@ -116,7 +116,7 @@ final class ConformanceDriver {
   }
 
   private static Scan scan(Scan all, JsonObject request) {
-    Scan scan = isSet(request, "snapshot") ? all.snapshot() : all;
+    Scan scan = request.has("snapshot") ? all.snapshot(isSet(request, "snapshot")) : all;
     if (request.has("prefix")) scan = scan.prefix(bytes(request.get("prefix")));
     if (request.has("start")) scan = scan.from(bytes(request.get("start")));
     if (request.has("end")) scan = scan.before(bytes(request.get("end")));
@@ -217,7 +217,10 @@ final class ConformanceDriver {
     if (request.has("maxAttempts")) db = db.withMaxAttempts(request.get("maxAttempts").getAsInt());
     var response = new JsonObject();
     switch (request.get("op").getAsString()) {
-      case "get", "getMany", "scan", "count", "page" -> response = read(db::get, db::getAll, db.scan(), request);
+      case "get", "getMany", "scan", "count", "page" -> {
+        boolean isSeparate = request.has("snapshot") && !isSet(request, "snapshot");
+        response = read(db::get, isSeparate ? db::getEach : db::getAll, db.scan(), request);
+      }
       case "snapshot", "transact" -> response = new ViewSteps(client, request).execute(db);
       case "getJson" -> response.add("json", db.get(text(request.get("key")), JSON).orElse(null));
       case "putJson" -> {
@@ -276,6 +279,7 @@ final class ConformanceDriver {
     if (!(failure instanceof NoriException e)) return error(failure.getClass().getName(), failure);
     var error = error(e.code().name(), e);
     error.addProperty("deleted", e.deleted());
+    e.lastKey().ifPresent(key -> error.addProperty("lastKey", base64(key)));
     e.current().ifPresent(version -> error.addProperty("current", version.toString()));
     e.expiresAt().ifPresent(at -> error.addProperty("expiresAtMs", at.toEpochMilli()));
     return error;

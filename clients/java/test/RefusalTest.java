@@ -31,10 +31,10 @@ final class RefusalTest {
 
   /** These get null in place of each of their objects. Those with a "!" also get an empty first argument. */
   private static final Map<Class<?>, String> CALLS = Map.ofEntries(
-      Map.entry(NoriClient.class, "get! getAsync! getAll put! putAsync! delete! deleteAsync! deletePrefix! batch"
-          + " batchAsync writeAll update! updateAsync! compute! computeAsync! txn txnAsync increment! incrementAsync!"
-          + " incrementWithExpiry incrementWithExpiryAsync touch! touchAsync! lock! lockAsync tryLock! tryLockAsync"
-          + " snapshotPrefix! snapshotPrefixAsync! withTimeout withConsistency"),
+      Map.entry(NoriClient.class, "get! getAsync! getAll getEach put! putAsync! delete! deleteAsync! deletePrefix!"
+          + " batch batchAsync writeAll update! updateAsync! compute! computeAsync! txn txnAsync increment!"
+          + " incrementAsync! incrementWithExpiry incrementWithExpiryAsync touch! touchAsync! lock! lockAsync"
+          + " tryLock! tryLockAsync snapshotPrefix! snapshotPrefixAsync! withTimeout withConsistency"),
       Map.entry(NoriSnapshot.class, "get! getAsync! getAll"),
       Map.entry(NoriTransaction.class, "get! getWithExpiry! getAll put! delete! increment! touch! write check"),
       Map.entry(Scan.class, "prefix! from after before"),
@@ -138,6 +138,7 @@ final class RefusalTest {
           () -> db.scan().from("").before("b").iterator(),
           () -> db.scan().after(new byte[0]).count(),
           () -> db.scan().before("").page(),
+          () -> db.transactVoid(tx -> tx.scan().snapshot(false).count()),
           () -> db.put(Put.of("a", entry, anything)),
           () -> db.put(Put.of("a", java.util.Optional.of(entry), anything)),
           () -> db.watch().open(),

@@ -173,7 +173,7 @@ final class RetryTest {
     try (NoriClient db = builder(node).connect()) {
       var update = db.withConsistency(Consistency.STALE).updateAsync(append);
       Row row = node.next();
-      check(row.frame().getConsistencies().byteAt(0) == 1, "the read is not stale");
+      check(row.frame().getConsistencies().byteAt(0) == 2, "the read is not stale");
       row.succeed();
       row = node.next();
       check(row.frame().getIfAbsentRowsCount() == 1, "an absent key is created with ifAbsent");

@@ -37,7 +37,7 @@ final class ViewTest {
   private static void serve(Row row) {
     if (row.frame().getKinds().byteAt(row.at()) == 4) {
       var page = ScanResponse.newBuilder().addEntries(ScanEntry.getDefaultInstance()).setNextToken(VIEW)
-          .setCovered(KeyRange.getDefaultInstance());
+          .setView(VIEW).setCovered(KeyRange.getDefaultInstance());
       row.send(0, ResultFrame.newBuilder().addValues(page.build().toByteString()));
     } else {
       row.respond(TxnResponse.newBuilder().setView(VIEW)
@@ -157,7 +157,7 @@ final class ViewTest {
   static void aSnapshotEndsWithItsScanOrClient(ScriptedNode node) {
     serveReads(node);
     NoriClient db = builder(node).connect();
-    Scan scan = db.scan().snapshot();
+    Scan scan = db.scan();
     check(scan.limit(2).count() == 2, "it counts");
     expectClose(node);
     scan.limit(1).iterator().next();
@@ -189,14 +189,14 @@ final class ViewTest {
         entries -> fails(Code.CANCELLED, () -> entries.forEach(ViewTest::cancel)));
     try (NoriClient db = builder(node).connect()) {
       for (var form : forms) {
-        Stream<Entry> entries = db.scan().snapshot().stream();
+        Stream<Entry> entries = db.scan().stream();
         form.accept(entries);
         expectClose(node);
         Reference.reachabilityFence(entries);
       }
-      fails(Code.CANCELLED, () -> db.scan().snapshot().forEach(ViewTest::cancel));
+      fails(Code.CANCELLED, () -> db.scan().forEach(ViewTest::cancel));
       expectClose(node);
-      try (var entries = db.scan().snapshot().stream()) {
+      try (var entries = db.scan().stream()) {
         var iterator = entries.iterator();
         for (int page = 0; page < 3; page++) iterator.next();
       }
@@ -211,8 +211,7 @@ final class ViewTest {
   static void aSnapshotIsClosedAfterACancelledOpeningOrAFailedPage(ScriptedNode node) {
     try (NoriClient db = builder(node).connect()) {
       db.snapshotAsync().cancel(true);
-      Row explicit = node.next();
-      serve(explicit);
+      serve(node.next());
       expectClose(node);
 
       Thread caller = Thread.currentThread();
@@ -226,11 +225,9 @@ final class ViewTest {
       serve(node.next());
       expectClose(node);
 
-      var entries = db.scan().snapshot().iterator();
-      var scanning = inThread(() -> fails(Code.COMPACTED, entries::hasNext));
-      Row implicit = node.next();
-      check(implicit.txn().getImplicit() && !explicit.txn().getImplicit(), "only a scan's snapshot may be displaced");
-      serve(implicit);
+      var entries = db.scan().iterator();
+      var scanning = inThread(() -> fails(Code.COMPACTED, () -> entries.forEachRemaining(Entry::key)));
+      serve(node.next());
       node.next().refuse(Code.COMPACTED);
       expectClose(node);
       scanning.join();
@@ -242,7 +239,8 @@ final class ViewTest {
     node.onRow = ViewTest::serve;
     try (NoriClient db = builder(node).connect()) {
       var timer = new VirtualTimer(db);
-      var pages = new SnapshotPages(new ScanSource.Direct(db.session, Checks.PATIENCE.toMillis()), timer, null);
+      var view = new SnapshotView(db.session, VIEW, ByteString.EMPTY, null);
+      var pages = new SnapshotPages(new ScanSource.Direct(db.session, Checks.PATIENCE.toMillis()), timer, view);
       var entries = new Scan(() -> pages, null, ScanRequest.getDefaultInstance(), 9).iterator();
       entries.next();
       var renewals = new AtomicInteger();
@@ -250,10 +248,10 @@ final class ViewTest {
         if (row.key().equals("\0")) renewals.incrementAndGet();
         serve(row);
       };
-      timer.advance(RENEWAL.multipliedBy(30));
+      timer.advance(RENEWAL.multipliedBy(70));
       entries.next();
-      timer.advance(RENEWAL.multipliedBy(41));
-      eventually("it renews for ten minutes after each entry", () -> renewals.get() == 70);
+      timer.advance(RENEWAL.multipliedBy(SnapshotPages.IDLE_RENEWALS_MAX + 1));
+      eventually("it renews for a day after each entry", () -> renewals.get() == 70 + SnapshotPages.IDLE_RENEWALS_MAX);
       check(timer.isIdle() && entries.hasNext(), "and then stops");
     }
   }

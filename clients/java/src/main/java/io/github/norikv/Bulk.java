@@ -7,7 +7,7 @@ import java.util.SortedMap;
 import java.util.TreeMap;
 import java.util.function.Consumer;
 
-/** Runs the independent operations of {@code getAll}, {@code writeAll} and {@code deletePrefix}. */
+/** Runs the independent operations of {@code getEach}, {@code writeAll} and {@code deletePrefix}. */
 final class Bulk {
   /** Enough to fill the frames of several nodes, while other callers still find room in the queue. */
   private static final int WINDOW = 4096;

@@ -198,6 +198,6 @@ abstract class ClientOptions {
     var loop = new EventLoop(detection.keepaliveTimeoutMs());
     var upgrades = new Upgrades(loop, security, upgradesPipelines);
     var dispatcher = new Dispatcher(loop, parsed.nodes(), security, clusterId, admission, startup, detection, upgrades);
-    return new NoriClient(new Session(dispatcher, isLazy ? null : startup), timeoutMs, Consistency.LEASE, 0);
+    return new NoriClient(new Session(dispatcher, isLazy ? null : startup), timeoutMs, Consistency.LINEARIZABLE, 0);
   }
 }

@@ -1,6 +1,7 @@
 package io.github.norikv;
 
 import com.google.protobuf.ByteString;
+import io.github.norikv.v1.ScanResponse;
 import io.github.norikv.v1.TxnCheck;
 import io.github.norikv.v1.TxnRequest;
 import java.util.LinkedHashMap;
@@ -34,6 +35,11 @@ final class ClientReads {
 
     boolean isEmpty() {
       return runs.isEmpty();
+    }
+
+    void addAll(ScanResponse page) {
+      if (isEmpty()) return;
+      for (var entry : page.getEntriesList()) add(entry.getKey(), Version.of(entry.getVersion()));
     }
 
     /** @param version null if the key was absent */

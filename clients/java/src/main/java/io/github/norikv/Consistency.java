@@ -4,10 +4,13 @@ import java.time.Duration;
 
 /** The consistency level of a read. */
 public final class Consistency {
-  /** Linearizable, served under the leader's lease. The default. */
+  /**
+   * Served under the leader's lease, which saves the round trip to a quorum. The result may be outdated if the leader's
+   * clocks have stopped during a pause.
+   */
   public static final Consistency LEASE = new Consistency(io.github.norikv.v1.Consistency.CONSISTENCY_LEASE, 0);
 
-  /** Linearizable without relying on clocks. It costs a round trip to a quorum. */
+  /** Confirmed by a quorum, without relying on clocks. The default. */
   public static final Consistency LINEARIZABLE =
       new Consistency(io.github.norikv.v1.Consistency.CONSISTENCY_LINEARIZABLE, 0);
 
@@ -32,8 +35,8 @@ public final class Consistency {
     return new Consistency(STALE.message, (int) Math.min(Bytes.millis("staleness", max), Integer.MAX_VALUE));
   }
 
-  /** The level for a read that determines a write. */
+  /** The level for a read that must be current, as in a transaction. */
   Consistency notStale() {
-    return this == LINEARIZABLE ? this : LEASE;
+    return this == LEASE ? this : LINEARIZABLE;
   }
 }

@@ -6,7 +6,6 @@ import io.github.norikv.v1.ScanRequest;
 import java.time.Duration;
 import java.util.Collection;
 import java.util.LinkedHashMap;
-import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
@@ -77,7 +76,8 @@ public final class NoriClient implements AutoCloseable {
   /**
    * Returns a view with another consistency level: {@code db.withConsistency(Consistency.STALE).get("a")}.
    *
-   * @param consistency the level for gets and scans
+   * @param consistency the level for all reads. Transactions, updates and snapshots are never stale: they take a stale
+   *     level for {@link Consistency#LINEARIZABLE}
    * @return a view that shares this client's connections, and is closed with it
    */
   @CheckReturnValue
@@ -162,20 +162,30 @@ public final class NoriClient implements AutoCloseable {
   }
 
   /**
-   * Reads many keys concurrently.
+   * Reads many keys at one instant. At a stale level, it reads them like {@link #getEach}.
    *
    * @param keys the keys
    * @return the entries that exist, in the order of {@code keys}
    */
   public Map<String, Entry> getAll(Collection<String> keys) {
-    var names = List.copyOf(new LinkedHashSet<>(keys));
+    if (keys.size() <= 1 || consistency.message == Consistency.STALE.message) return getEach(keys);
+    return byKey(InstantGets.read(session, keys.stream().distinct().map(Bytes::of).toList(), consistency, timeoutMs));
+  }
+
+  /**
+   * Reads many keys concurrently and separately, so it may see a part of a transaction.
+   *
+   * @param keys the keys
+   * @return the entries that exist, in the order of {@code keys}
+   */
+  public Map<String, Entry> getEach(Collection<String> keys) {
+    var gets = keys.stream().distinct().map(key -> ClientReads.get(session, Bytes.of(key), consistency)).toList();
+    return byKey(Bulk.run(session, gets, timeoutMs));
+  }
+
+  static Map<String, Entry> byKey(List<Optional<Entry>> entries) {
     var found = new LinkedHashMap<String, Entry>();
-    var gets = names.stream().map(key -> ClientReads.get(session, Bytes.of(key), consistency)).toList();
-    var entries = Bulk.run(session, gets, timeoutMs);
-    for (int i = 0; i < names.size(); i++) {
-      String key = names.get(i);
-      entries.get(i).ifPresent(entry -> found.put(key, entry));
-    }
+    for (Optional<Entry> each : entries) each.ifPresent(entry -> found.put(entry.key(), entry));
     return found;
   }
 
@@ -193,7 +203,7 @@ public final class NoriClient implements AutoCloseable {
 
   /**
    * Opens a snapshot, in which any number of reads see one instant. It has every write that was acknowledged before
-   * this call, whatever the consistency of this client.
+   * this call, even if the consistency of this client is stale.
    *
    * @return the snapshot, which must be closed
    */
@@ -209,7 +219,7 @@ public final class NoriClient implements AutoCloseable {
    */
   @CheckReturnValue
   public CompletableFuture<NoriSnapshot> snapshotAsync() {
-    return NoriSnapshot.openAsync(session, timeoutMs, ByteString.EMPTY);
+    return NoriSnapshot.openAsync(session, timeoutMs, ByteString.EMPTY, consistency);
   }
 
   /**
@@ -244,7 +254,7 @@ public final class NoriClient implements AutoCloseable {
    */
   @CheckReturnValue
   public CompletableFuture<NoriSnapshot> snapshotPrefixAsync(String prefix) {
-    return NoriSnapshot.openAsync(session, timeoutMs, snapshotted(Bytes.of(prefix)));
+    return NoriSnapshot.openAsync(session, timeoutMs, snapshotted(Bytes.of(prefix)), consistency);
   }
 
   /**
@@ -255,7 +265,7 @@ public final class NoriClient implements AutoCloseable {
    */
   @CheckReturnValue
   public CompletableFuture<NoriSnapshot> snapshotPrefixAsync(byte[] prefix) {
-    return NoriSnapshot.openAsync(session, timeoutMs, snapshotted(Bytes.of(prefix)));
+    return NoriSnapshot.openAsync(session, timeoutMs, snapshotted(Bytes.of(prefix)), consistency);
   }
 
   private static ByteString snapshotted(ByteString prefix) {
@@ -263,7 +273,7 @@ public final class NoriClient implements AutoCloseable {
   }
 
   private NoriSnapshot openSnapshot(ByteString prefix) {
-    var view = SnapshotView.open(session, timeoutMs, prefix, false, Tracing.traceparent());
+    var view = SnapshotView.open(session, timeoutMs, prefix, consistency, Tracing.traceparent());
     return new NoriSnapshot(session, timeoutMs, view);
   }
 
@@ -592,7 +602,7 @@ public final class NoriClient implements AutoCloseable {
    */
   public <R extends @Nullable Object, E extends Exception> TransactResult<R> transactWithVersions(
       NoriTransaction.Work<R, E> work) throws E {
-    return new TransactLoop(session, timeoutMs, maxAttempts).run(work);
+    return new TransactLoop(session, timeoutMs, maxAttempts, consistency).run(work);
   }
 
   /**
@@ -619,7 +629,7 @@ public final class NoriClient implements AutoCloseable {
    * @return a future of the result of the last run, or of its exception
    */
   public <R extends @Nullable Object> CompletableFuture<R> transactAsync(NoriTransaction.Work<R, ?> work) {
-    return new TransactLoop(session, timeoutMs, maxAttempts).runAsync(work, TransactResult::value);
+    return new TransactLoop(session, timeoutMs, maxAttempts, consistency).runAsync(work, TransactResult::value);
   }
 
   /**
@@ -631,7 +641,7 @@ public final class NoriClient implements AutoCloseable {
    */
   public <R extends @Nullable Object> CompletableFuture<TransactResult<R>> transactWithVersionsAsync(
       NoriTransaction.Work<R, ?> work) {
-    return new TransactLoop(session, timeoutMs, maxAttempts).runAsync(work, Function.identity());
+    return new TransactLoop(session, timeoutMs, maxAttempts, consistency).runAsync(work, Function.identity());
   }
 
   /**
@@ -642,7 +652,7 @@ public final class NoriClient implements AutoCloseable {
    * @return the results, or the first condition that did not hold
    */
   public TxnResult txn(Txn txn) {
-    return call(ClientReads.txn(session, txn));
+    return call(ClientReads.txn(session, txn).at(consistency));
   }
 
   /**
@@ -652,7 +662,7 @@ public final class NoriClient implements AutoCloseable {
    * @return a future of the result
    */
   public CompletableFuture<TxnResult> txnAsync(Txn txn) {
-    return callAsync(ClientReads.txn(session, txn));
+    return callAsync(ClientReads.txn(session, txn).at(consistency));
   }
 
   /**

@@ -95,6 +95,7 @@ public final class NoriException extends RuntimeException {
 
   /** When the counter of a rejected increment expires, or 0. */
   private long expiresAtMs;
+  private @Nullable ByteString lastKey;
 
   /** The retry delay that the node requested, or 0. */
   final int retryAfterMs;
@@ -241,6 +242,21 @@ public final class NoriException extends RuntimeException {
    */
   public long deleted() {
     return deleted;
+  }
+
+  /** {@return the last key that a scan had delivered when it lost its snapshot} Pass it to {@link Scan#after}. */
+  public Optional<byte[]> lastKey() {
+    return Optional.ofNullable(lastKey).map(ByteString::toByteArray);
+  }
+
+  /** Returns the error of a scan or count whose snapshot this failure has ended. */
+  NoriException afterLosingSnapshot(@Nullable ByteString key) {
+    String what = key == null ? "The read lost its snapshot, also after starting again. Read current data"
+        : "The scan lost its snapshot after key " + Bytes.quote(key)
+            + ". Scan again, or read current data from that key on";
+    var lost = as(code, what + " with snapshot(false). Cause: " + getMessage());
+    lost.lastKey = key;
+    return lost;
   }
 
   /** Returns the error of a prefix delete that this failure has stopped. */

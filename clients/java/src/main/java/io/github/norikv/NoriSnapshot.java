@@ -24,10 +24,11 @@ public final class NoriSnapshot extends ReadView implements AutoCloseable {
     this.view = view;
   }
 
-  static CompletableFuture<NoriSnapshot> openAsync(Session session, long timeoutMs, ByteString prefix) {
+  static CompletableFuture<NoriSnapshot> openAsync(Session session, long timeoutMs, ByteString prefix,
+      Consistency consistency) {
     var future = new OperationFuture<NoriSnapshot>(NoriException::cancelled);
     String traceparent = Tracing.traceparent();
-    var opening = SnapshotView.opening(session, prefix, false, traceparent);
+    var opening = SnapshotView.opening(session, prefix, consistency, traceparent);
     session.startAsync(opening, Time.after(timeoutMs), traceparent).whenComplete((view, failure) -> {
       if (failure != null) future.settle(null, failure);
       else if (!future.settle(new NoriSnapshot(session, timeoutMs, view), null)) view.close();

@@ -4,7 +4,6 @@ import com.google.errorprone.annotations.CheckReturnValue;
 import com.google.protobuf.ByteString;
 import io.github.norikv.v1.ScanRequest;
 import java.util.Collection;
-import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
@@ -70,16 +69,13 @@ public abstract sealed class ReadView permits NoriSnapshot, NoriTransaction {
    * @return the entries that exist, in the order of {@code keys}
    */
   public Map<String, Entry> getAll(Collection<String> keys) {
-    var found = new LinkedHashMap<String, Entry>();
-    for (Optional<Entry> each : call(() -> checkAndRead(keys.stream().distinct().map(Bytes::of).toList()))) {
-      each.ifPresent(entry -> found.put(entry.key(), entry));
-    }
-    return found;
+    return NoriClient.byKey(call(() -> checkAndRead(keys.stream().distinct().map(Bytes::of).toList())));
   }
 
   /** {@return a scan of all keys in this view, which its methods can narrow or count} */
   @CheckReturnValue
   public Scan scan() {
-    return new Scan(this::newSource, Tracing.traceparent(), ScanRequest.getDefaultInstance(), Long.MAX_VALUE);
+    var all = ScanRequest.newBuilder().setConsistency(Consistency.LINEARIZABLE.message).build();
+    return new Scan(this::newSource, Tracing.traceparent(), all, Long.MAX_VALUE);
   }
 }

@@ -36,11 +36,11 @@ record Request<R>(@Nullable ByteString key, Consistency consistency, @Nullable S
 
   /** The result is the encoded page, which the caller's thread decodes. */
   static Request<ByteString> page(ScanRequest scan) {
-    return new Request<>(null, Consistency.LEASE, scan, null, List.of(), rows -> rows[0].value);
+    return new Request<>(null, Consistency.LINEARIZABLE, scan, null, List.of(), rows -> rows[0].value);
   }
 
   static <R> Request<R> txn(TxnCodec.Encoded txn, Function<Row[], R> result) {
-    return new Request<>(null, Consistency.LEASE, null, txn, List.of(), result);
+    return new Request<>(null, Consistency.LINEARIZABLE, null, txn, List.of(), result);
   }
 
   static Request<Version> put(Put put) {
@@ -64,7 +64,7 @@ record Request<R>(@Nullable ByteString key, Consistency consistency, @Nullable S
   }
 
   private static <R> Request<R> writing(List<? extends Write> writes, Function<Row[], R> result) {
-    return new Request<>(null, Consistency.LEASE, null, null, writes, result);
+    return new Request<>(null, Consistency.LINEARIZABLE, null, null, writes, result);
   }
 
   private static WriteResult resultOf(Write write, Row row) {
@@ -74,6 +74,18 @@ record Request<R>(@Nullable ByteString key, Consistency consistency, @Nullable S
   /** The conversion runs on the event loop. */
   <T> Request<T> map(Function<R, T> convert) {
     return new Request<>(key, consistency, scan, txn, writes, result.andThen(convert));
+  }
+
+  /** This transaction or scan page at a client's level. It is never stale. */
+  Request<R> at(Consistency level) {
+    if (scan != null) {
+      ScanRequest page = scan.toBuilder().setConsistency(level.notStale().message).build();
+      return new Request<>(key, consistency, page, txn, writes, result);
+    }
+    // A transaction without a level is linearizable.
+    if (level != Consistency.LEASE) return this;
+    var message = txn.message().toBuilder().setConsistency(level.message).build();
+    return txn(new TxnCodec.Encoded(message, txn.hasConditionalWrite()), result);
   }
 
   boolean isWrite() {

@@ -23,8 +23,8 @@ import org.jspecify.annotations.Nullable;
  *
  * <pre>{@code for (Entry entry : db.scan().prefix("user:").limit(10)) …}</pre>
  *
- * <p>Each iteration starts a new scan. It may see concurrent writes, unless it has {@link #snapshot} or belongs to a
- * {@link ReadView}. A bound is a whole key, which starts with the prefix.
+ * <p>Each iteration starts a new scan. It reads all keys at one instant, unless it is stale or has
+ * {@link #snapshot(boolean) snapshot(false)}. A bound is a whole key, which starts with the prefix.
  */
 @CheckReturnValue
 public final class Scan implements Iterable<Entry> {
@@ -38,8 +38,16 @@ public final class Scan implements Iterable<Entry> {
   private final @Nullable String traceparent;
   private final ScanRequest request;
   private final long limit;
+  /** Null until the application has chosen. */
+  private final @Nullable Boolean inSnapshot;
 
   Scan(Supplier<ScanSource> sources, @Nullable String traceparent, ScanRequest request, long limit) {
+    this(sources, traceparent, request, limit, null);
+  }
+
+  private Scan(Supplier<ScanSource> sources, @Nullable String traceparent, ScanRequest request, long limit,
+      @Nullable Boolean inSnapshot) {
+    this.inSnapshot = inSnapshot;
     this.sources = sources;
     this.traceparent = traceparent;
     this.request = request;
@@ -47,7 +55,7 @@ public final class Scan implements Iterable<Entry> {
   }
 
   private Scan with(ScanRequest.Builder changed) {
-    return new Scan(sources, traceparent, changed.build(), limit);
+    return new Scan(sources, traceparent, changed.build(), limit, inSnapshot);
   }
 
   /**
@@ -147,7 +155,7 @@ public final class Scan implements Iterable<Entry> {
    */
   public Scan limit(long entries) {
     if (entries < 0) throw NoriException.invalid("The limit is " + entries + "; it must be 0 or more");
-    return new Scan(sources, traceparent, request, entries);
+    return new Scan(sources, traceparent, request, entries, inSnapshot);
   }
 
   /**
@@ -178,19 +186,41 @@ public final class Scan implements Iterable<Entry> {
   }
 
   /**
-   * Makes each iteration, count or page read all its keys at one instant. Its snapshot is closed after the last page,
-   * after an error, and when the terminal operation of its {@link #stream} ends. That of a loop or iterator that is
-   * left early lasts until garbage collection, or for ten minutes. The scan of a {@link ReadView} needs no such option.
+   * The same as {@link #snapshot(boolean) snapshot(true)}, which is the default except for a page.
    *
    * @return the modified scan
    */
   public Scan snapshot() {
-    if (!(sources.get() instanceof ScanSource.Direct direct)) return this;
-    if (request.getConsistency() == Consistency.STALE.message) {
+    return snapshot(true);
+  }
+
+  /**
+   * Chooses between one instant and current data. A scan at one instant holds a snapshot if it has several pages. That
+   * is closed after the last page, after an error, and when the terminal operation of its {@link #stream} ends. That of
+   * a loop or iterator that is left early lasts until garbage collection. If the snapshot is lost after the first entry,
+   * the scan fails with a {@link NoriException#lastKey}.
+   *
+   * @param isWanted false reads current data page by page, which continues through the loss of any node
+   * @return the modified scan
+   */
+  public Scan snapshot(boolean isWanted) {
+    if (isWanted && isStale()) {
       throw NoriException.invalid("A snapshot is never stale; use a client without the stale consistency level");
     }
-    return new Scan(() -> new SnapshotPages(direct, direct.session().dispatcher.loop, null), traceparent, request,
-        limit);
+    if (!isWanted && !(sources.get() instanceof ScanSource.Direct)) {
+      throw NoriException.invalid("A snapshot or transaction always reads at one instant; scan through the client");
+    }
+    return new Scan(sources, traceparent, request, limit, isWanted);
+  }
+
+  private boolean isStale() {
+    return request.getConsistency() == Consistency.STALE.message;
+  }
+
+  private ScanSource newSource() {
+    ScanSource source = sources.get();
+    boolean isInstant = inSnapshot == null ? !isStale() : inSnapshot;
+    return isInstant && source instanceof ScanSource.Direct direct ? new InstantPages(direct, limit) : source;
   }
 
   /** {@return the first page} See {@link #page(String)}. */
@@ -200,7 +230,8 @@ public final class Scan implements Iterable<Entry> {
 
   /**
    * Reads one page of a listing. Its size is the {@link #limit}: from 1 to 10,000, and 100 by default. The cursor may
-   * come from an untrusted caller, because it cannot leave the prefix and bounds of this scan.
+   * come from an untrusted caller, because it cannot leave the prefix and bounds of this scan. It reads at one
+   * instant only with {@link #snapshot()}.
    *
    * @param cursor the cursor of the previous page; null or empty for the first page
    * @return the entries, and the cursor of the next page
@@ -211,7 +242,8 @@ public final class Scan implements Iterable<Entry> {
       throw NoriException.invalid("The limit of a page is " + size + "; it must be from 1 to " + PAGE_KEYS);
     }
     // One more entry shows whether this page is the last.
-    Scan rest = with(PageCursor.rangeAfter(request, cursor)).limit(size + 1);
+    ScanRequest range = PageCursor.rangeAfter(request, cursor).build();
+    Scan rest = new Scan(sources, traceparent, range, size + 1, Boolean.TRUE.equals(inSnapshot));
     List<Entry> found = rest.new Pages(request).stream().toList();
     if (found.size() <= size) return new ScanPage(found, Optional.empty());
     String next = PageCursor.encode(request, found.get((int) size - 1).keyBytes());
@@ -229,12 +261,13 @@ public final class Scan implements Iterable<Entry> {
     String active = Tracing.traceparent();
     String span = active != null ? active : traceparent;
     long count = 0;
-    try (ScanSource source = sources.get()) {
+    try (ScanSource source = newSource()) {
       source.checkRange(request);
       while (count < limit) {
         // The node chooses the page size of an unlimited count.
         if (limit < Long.MAX_VALUE) message.setLimit((int) Math.min(limit - count, PAGE_KEYS));
         ScanResponse page = source.fetch(message.build(), span).get();
+        if (source.wasFirstPage()) count = 0;
         // A transaction with buffered writes returns entries instead of a count.
         count += page.getCount() + page.getEntriesCount();
         if (page.getNextToken().isEmpty()) break;
@@ -289,7 +322,7 @@ public final class Scan implements Iterable<Entry> {
     private int end;
     private long left = limit;
     private final @Nullable String active = Tracing.traceparent();
-    private final ScanSource source = sources.get();
+    private final ScanSource source = newSource();
     private @Nullable Supplier<ScanResponse> next;
 
     Pages() {
@@ -301,12 +334,12 @@ public final class Scan implements Iterable<Entry> {
       source.checkRange(given);
       if (limit > 0) next = fetch(ByteString.EMPTY);
       // Nothing else reveals that a loop was left early.
-      if (source instanceof SnapshotPages) Session.CLEANER.register(this, source::close);
+      if (source.needsClosing()) Session.CLEANER.register(this, source::close);
     }
 
     Stream<Entry> stream() {
       Stream<Entry> entries = StreamSupport.stream(spliterator(), false).onClose(source::close);
-      return source instanceof SnapshotPages ? ClosingStream.of(entries, source) : entries;
+      return source.needsClosing() ? ClosingStream.of(entries, source) : entries;
     }
 
     Spliterator<Entry> spliterator() {

@@ -17,8 +17,7 @@ interface ScanSource extends AutoCloseable {
           && !request.getCountOnly() && request.getConsistency() != Consistency.STALE.message;
       return () -> {
         ScanResponse page = Scan.decode(operation.await());
-        if (recorder.isEmpty() || !hasCurrentVersions) return page;
-        for (var entry : page.getEntriesList()) recorder.add(entry.getKey(), Version.of(entry.getVersion()));
+        if (hasCurrentVersions) recorder.addAll(page);
         return page;
       };
     }
@@ -30,6 +29,16 @@ interface ScanSource extends AutoCloseable {
   /** Called before the first page, with the range as the caller has given it. */
   default void checkRange(ScanRequest range) {
     ScanBounds.check(range);
+  }
+
+  /** Whether the latest page starts the scan, perhaps again. The counts of earlier pages are then void. */
+  default boolean wasFirstPage() {
+    return false;
+  }
+
+  /** Whether it holds or renews a snapshot until {@link #close}. */
+  default boolean needsClosing() {
+    return false;
   }
 
   /** Called before the consumer gets an entry. It may throw. */

@@ -32,17 +32,16 @@ final class SnapshotView {
     session.snapshots.add(this);
   }
 
-  /** @param isImplicit whether it serves one scan, so that a node may end it to make room for another */
-  static Request<SnapshotView> opening(Session session, ByteString prefix, boolean isImplicit,
+  static Request<SnapshotView> opening(Session session, ByteString prefix, Consistency consistency,
       @Nullable String traceparent) {
-    var request = TxnRequest.newBuilder().setOpenView(ViewKind.VIEW_KIND_SNAPSHOT).setImplicit(isImplicit);
-    return TxnCodec.raw(request.setSnapshotPrefix(prefix))
+    var request = TxnRequest.newBuilder().setOpenView(ViewKind.VIEW_KIND_SNAPSHOT);
+    return TxnCodec.raw(request.setSnapshotPrefix(prefix)).at(consistency)
         .map(response -> new SnapshotView(session, ViewRequests.opened(response), prefix, traceparent));
   }
 
-  static SnapshotView open(Session session, long timeoutMs, ByteString prefix, boolean isImplicit,
+  static SnapshotView open(Session session, long timeoutMs, ByteString prefix, Consistency consistency,
       @Nullable String traceparent) {
-    var request = opening(session, prefix, isImplicit, traceparent);
+    var request = opening(session, prefix, consistency, traceparent);
     var operation = session.start(request, Time.after(timeoutMs), traceparent);
     if (operation.awaitDone()) return operation.await();
     CompletableFuture.supplyAsync(operation::await, Callbacks::execute).thenAccept(SnapshotView::close);

@@ -37,6 +37,8 @@ final class TransactLoop implements TransactRun.Sender {
   private final Session session;
   private final long timeoutMs;
   private final int maxAttempts;
+  /** It is in every request, because a view does not remember it. */
+  private final Consistency consistency;
   private final long deadline;
   private final OwnWrites ownWrites;
   /** The runs of the functions that have made this call. */
@@ -48,7 +50,8 @@ final class TransactLoop implements TransactRun.Sender {
   private long slowestCommit;
   private boolean wasCommitCancelled;
 
-  TransactLoop(Session session, long timeoutMs, int maxAttempts) {
+  TransactLoop(Session session, long timeoutMs, int maxAttempts, Consistency consistency) {
+    this.consistency = consistency;
     this.session = session;
     this.maxAttempts = maxAttempts;
     ownWrites = new OwnWrites(session);
@@ -170,7 +173,8 @@ final class TransactLoop implements TransactRun.Sender {
   @Override
   public <R> R send(Request<R> request) {
     checkActive(0);
-    Operation<R> operation = ownWrites.runForCallers(() -> session.start(request, deadline, traceparent));
+    Request<R> leveled = request.at(consistency);
+    Operation<R> operation = ownWrites.runForCallers(() -> session.start(leveled, deadline, traceparent));
     inFlight = operation;
     if (phase.get() == Phase.STOPPED) session.dispatcher.abandon(operation, NoriException.cancelled());
     try {

@@ -18,6 +18,6 @@ export const transfer = (db, from, to, amount) =>
 /** @type {(db: Db) => Promise<number>} The sum of all balances at one instant. */
 export const audit = async (db) => {
   let total = 0;
-  for await (const { value } of db.scan({ prefix: 'bank:', as: 'json', snapshot: true })) total += value.balance;
+  for await (const { value } of db.scan({ prefix: 'bank:', as: 'json' })) total += value.balance;
   return total;
 };

@@ -45,7 +45,8 @@ export class Links {
   /** All links, by name. */
   async list() {
     const links = {};
-    for await (const entry of this.#db.scan({ prefix: 'link:' })) {
+    // Without a snapshot, a long listing continues through the loss of any node.
+    for await (const entry of this.#db.scan({ prefix: 'link:', snapshot: false })) {
       const [, name, field] = /^link:\{(.*)\}:(\w+)$/.exec(new TextDecoder().decode(entry.key));
       links[name] = { ...links[name], [field]: field === 'visits' ? Number(text(entry)) : text(entry) };
     }

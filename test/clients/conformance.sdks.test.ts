@@ -27,6 +27,7 @@ import { Driver, type DriverClient, expectedFields, readable, withKeyPrefix } fr
 import { FAILOVER_TIMEOUT_MS, runFailover } from './failover.js';
 import { BALANCER_FAULTS } from './scenarios/balancers.js';
 import { CALLS } from './scenarios/calls.js';
+import { INSTANTS } from './scenarios/instants.js';
 import { LAZY } from './scenarios/lazy.js';
 import { LOCK_FAULTS } from './scenarios/locks.js';
 import { ONE_CLUSTER } from './scenarios/one-cluster.js';
@@ -205,6 +206,7 @@ describe.concurrent('scripted clusters', () => {
   for (const { name, needs, run } of [
     ...[...UNHEALTHY_NODES, ...BALANCER_FAULTS, ...ONE_CLUSTER, ...LOCK_FAULTS, ...WATCH_FAULTS],
     ...[...OUTCOMES, ...TRANSACTION_FAULTS, ...UPDATES, ...UPGRADES, ...CALLS, ...RANGE_PAGES, ...VIEW_FAULTS],
+    ...INSTANTS,
     ...[...LAZY, ...RETRIES, ...STALE_GETS],
   ]) {
     testEach(name, { timeout: SCENARIO_TIMEOUT_MS, needs }, async (client, driver) => {

@@ -296,8 +296,9 @@ for await (const line of createInterface({ input: process.stdin })) {
   const response = inSpan(traceparent, () => operations[op](request, clients.get(client), client)).then(
     (result) => ({ id, ...result }),
     ({ code, message, details, runs }) => {
-      const { current, deleted, expiresAtMs } = details ?? {};
-      return { id, error: { code, message, deleted, expiresAtMs, runs, current: current && toText(current) } };
+      const { current, deleted, expiresAtMs, lastKey } = details ?? {};
+      const keyed = { current: current && toText(current), lastKey: lastKey && base64(lastKey) };
+      return { id, error: { code, message, deleted, expiresAtMs, runs, ...keyed } };
     },
   );
   const written = response.then((result) => process.stdout.write(`${JSON.stringify(result)}\n`));

@@ -42,6 +42,8 @@ export interface Attempt {
   readonly traceId: string | undefined;
   readonly identity?: WriteIdentity | undefined;
   readonly ttlMs?: number;
+  /** Set for a read or a transaction. */
+  readonly level?: ReadConsistency;
   /** Set for a transaction. */
   readonly request?: TxnRequest;
 }
@@ -230,7 +232,7 @@ export class ScriptedNode extends MemoryNode {
   }
 
   override get(key: Uint8Array, consistency: ReadConsistency, deadlineMs: number, sink: ResultSink, tag: number): void {
-    this.#admit({ kind: 'get', key: text(key) }).then(
+    this.#admit({ kind: 'get', key: text(key), level: consistency }).then(
       () => this.#cluster.store.get(key, consistency, deadlineMs, sink, tag),
       (error) => sink.failed(tag, error),
     );
@@ -250,9 +252,9 @@ export class ScriptedNode extends MemoryNode {
   }
 
   override async txn(request: TxnRequest): Promise<TxnResult> {
-    const { checks, reads, writes } = request.txn;
+    const { checks, reads, writes, consistency: level = 'linearizable' } = request.txn;
     const key = text(checks[0]?.key ?? reads[0] ?? writes[0]?.key);
-    await this.#admit({ kind: writes.length > 0 ? 'write' : 'get', key, identity: request.identity, request });
+    await this.#admit({ kind: writes.length > 0 ? 'write' : 'get', key, level, identity: request.identity, request });
     return this.#cluster.applyTxn(request);
   }
 
@@ -261,7 +263,7 @@ export class ScriptedNode extends MemoryNode {
   }
 
   override async scan(query: ScanQuery): Promise<ScanPage> {
-    await this.#admit({ kind: 'scan', key: text(query.prefix) });
+    await this.#admit({ kind: 'scan', key: text(query.prefix), level: query.consistency });
     return this.#cluster.store.scan(query);
   }
 

@@ -72,7 +72,9 @@ const CASES: readonly CoordinationCase[] = [
         get('a', { consistency: 'linearizable' }),
         { op: 'getMany', keys: ['other', 'a'] },
         { op: 'getJson', key: 'a' },
+        { op: 'getMany', keys: ['other', 'a'], snapshot: false },
         { op: 'scan', prefix: 'a' },
+        { op: 'scan', prefix: 'a', snapshot: false },
         { op: 'page', prefix: 'a' },
         { op: 'txn', reads: ['a'] },
         { op: 'transact', steps: [get('a')] },
@@ -99,7 +101,6 @@ const CASES: readonly CoordinationCase[] = [
       for (const steps of [
         [viaClient(get('a', { consistency: 'stale' })), changed, put('a')],
         [viaClient({ op: 'scan', prefix: 'a', consistency: 'stale' }), changed, put('a')],
-        [viaClient({ op: 'scan', prefix: 'a', snapshot: true }), changed, put('a')],
         [viaClient({ op: 'scan', prefix: 'a', keysOnly: true }), changed, put('a')],
         [viaClient({ op: 'snapshot', steps: [get('a')] }), changed, put('a')],
         [viaClient(get('a'), { detached: true }), changed, put('a')],

@@ -2,7 +2,7 @@
 import { expect } from 'vitest';
 import VECTORS from '../page-cursors.json' with { type: 'json' };
 import { eventually, range } from '../scenarios/scenario.js';
-import type { Session } from '../session.js';
+import type { Request, Session } from '../session.js';
 import { type CoordinationCase, HOUR_MS, inHours, put as putWrite } from './case.js';
 
 const get = (key: string, more = {}) => ({ op: 'get', key, ...more });
@@ -95,6 +95,43 @@ const CASES: readonly CoordinationCase[] = [
       expect(await scan({ prefix: '{t}1' })).toHaveLength(600);
       expect(await scan({ prefix: '{t}', limit: 1, reverse: true })).toMatchObject([{ key: '{t}1.99' }]);
       expect(await db.call({ op: 'count', prefix: '{t}', snapshot: true })).toEqual({ count: 1200 });
+    },
+  },
+  {
+    name: 'a scan, a count and a getMany show no part of a transfer',
+    async run({ untagged: db }) {
+      // Each transfer moves a key between the first and the last page.
+      const [firsts, lasts] = ['a', 'z'].map((side) => range(8).map((i) => `${side}${i}`)) as [string[], string[]];
+      const middle = range(1000).map((i) => `m${i}`);
+      await db.txn({ writes: middle.map((key) => putWrite(key, '')) });
+      await db.txn({ writes: firsts.map((key) => putWrite(key)) });
+      let isReading = true;
+      const transfers = firsts.map(async (_, at) => {
+        for (let [from, to] = [firsts[at]!, lasts[at]!]; isReading; [from, to] = [to, from])
+          await db.txn({ writes: [{ type: 'delete', key: from }, putWrite(to)] });
+      });
+      const found = async (request: Request) => (await db.call(request)).entries.filter(Boolean).length;
+      try {
+        for (const _ of range(4)) {
+          expect(await found({ op: 'scan', prefix: '' })).toBe(1008);
+          expect(await db.call({ op: 'count', prefix: '' })).toEqual({ count: 1008 });
+          expect(await found({ op: 'getMany', keys: [...firsts, ...lasts] })).toBe(8);
+          expect(await found({ op: 'getMany', keys: [...firsts, ...middle, ...lasts] })).toBe(1008);
+        }
+      } finally {
+        isReading = false;
+        await Promise.all(transfers);
+      }
+    },
+  },
+  {
+    name: 'a getMany of over 2 MiB keeps its order, duplicates and expiries',
+    async run({ untagged: db }) {
+      const value = 'v'.repeat(800_000);
+      const [a, b] = [await db.put('a', value, HOUR_MS), await db.put('b', value), await db.put('c', value)];
+      const { entries } = await db.call({ op: 'getMany', keys: ['b', 'none', 'a', 'c', 'b'] });
+      expect(entries.map((each) => each?.value === value)).toEqual([true, false, true, true, true]);
+      expect([entries[0]!.version, entries[2]!.version, entries[2]!.expiresAtMs]).toEqual([b, a, inHours(1)]);
     },
   },
   {

@@ -24,7 +24,7 @@ interface Paged {
 }
 
 /** A node that stores {@link KEYS}, and serves every scan from {@link PAGES}. */
-const paged = async (fixture: Fixture, options: object = {}): Promise<Paged> => {
+export const paged = async (fixture: Fixture, options: object = {}): Promise<Paged> => {
   const { cluster, db: client } = await fixture.connected(1, options);
   const db = new Session(client);
   for (const key of KEYS) await db.put(key, key);
@@ -38,8 +38,13 @@ const paged = async (fixture: Fixture, options: object = {}): Promise<Paged> => 
     const keys = rest.slice(0, query.limit || undefined).map((key) => Buffer.from(key));
     const next = keys.length < rest.length ? [page, from + keys.length] : [page + 1, 0];
     const nextToken = Uint8Array.from(next[0]! < PAGES.length ? next : []);
-    if (query.countOnly) return { entries: [], count: keys.length, nextToken };
-    return { entries: keys.map((key) => ({ key, value: key, version: { term: 1, index: 1 } })), nextToken };
+    const position = {
+      nextToken,
+      ...((query.openSnapshot || query.view) && { covered: { start: Buffer.from('k'), end: Buffer.from('l') } }),
+      ...(query.openSnapshot && { view: Buffer.from('view') }),
+    };
+    if (query.countOnly) return { entries: [], count: keys.length, ...position };
+    return { entries: keys.map((key) => ({ key, value: key, version: { term: 1, index: 1 } })), ...position };
   };
   return { cluster, db, queries };
 };
@@ -100,7 +105,7 @@ export const RANGE_PAGES: readonly Scenario[] = [
       expect([...lost].sort()).toEqual(KEYS);
       expect(await remaining(db)).toBe(0);
       for (const query of queries)
-        expect(query).toMatchObject({ keysOnly: true, forDelete: true, consistency: 'lease' });
+        expect(query).toMatchObject({ keysOnly: true, forDelete: true, consistency: 'linearizable' });
     },
   },
   {

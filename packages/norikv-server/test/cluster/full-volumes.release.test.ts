@@ -93,7 +93,7 @@ test.skipIf(skipping(!canMount, 'run as root on Linux, to mount a tmpfs')).each(
       expect(scanned).toEqual(acknowledged.toSorted());
       const { code, text, stderr } = await norikv(['export', '--prefix', 'order'], { env: one.commandEnv });
       expect([code, text.trim().split('\n').length], stderr).toEqual([0, acknowledged.length / 2]);
-      await expect(db.txn({ reads: acknowledged.slice(0, 50) })).rejects.toMatchObject({ code: 'RESOURCE_EXHAUSTED' });
+      expect(await db.getMany(acknowledged.slice(0, 50))).not.toContain(undefined);
     };
     await expectReads();
     await Promise.all(one.numbers.map((number) => one.kill(number)));

@@ -215,7 +215,7 @@ export const DIRECTED_SNAPSHOT_MUTANTS: readonly DirectedMutant[] = [
     'page-ignores-expiries',
     instant('an expiry without an earlier write'),
     'A page of several groups is returned although a key has expired.',
-    patch('core/transact/change-detector', ' && !range.groups.some(mayExpire)', ''),
+    patch('core/transact/change-detector', "return 'expired';", 'return undefined;'),
   ),
   directed(
     'page-with-remote-parts',

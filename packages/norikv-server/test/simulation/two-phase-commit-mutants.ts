@@ -30,7 +30,7 @@ export const TWO_PHASE_COMMIT_MUTANTS: readonly DirectedMutant[] = [
   directed(
     'read-outlasts-its-term',
     failover('lost and regained the home'),
-    'A transaction without writes reads its home after a later leader has released its locks.',
+    'A commit without writes succeeds after a later leader has released its locks.',
     patch('core/txn/coordinator', 'if (!this.#isInTerm(id)) throw leaderChanged(id.home);\n    return', 'return'),
   ),
   directed(

@@ -3,8 +3,9 @@ import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { LeaderCalls } from '../../src/core/txn/leader-calls.js';
 import { asGroupId } from '../../src/domain/cluster/groups.js';
 import { NodeError } from '../../src/domain/node-error.js';
+import { splitTxn } from '../../src/domain/txn/parts.js';
 import { utf8 } from '../core/fixture.js';
-import { incrementOf, putOf, transact, txnOf, valuesOf } from '../core/txns.js';
+import { check, incrementOf, putOf, requestOf, transact, txnOf, valuesOf } from '../core/txns.js';
 import { VirtualCluster } from './virtual-cluster.js';
 
 const IDS = ['n1', 'n2', 'n3'];
@@ -163,15 +164,19 @@ test.each([
   expect([await finalValues(), aborts()]).toEqual([['2', '2'], []]);
 });
 
-test('a transaction without writes starts over if its coordinator has lost and regained the home (rule 18)', async () => {
-  const deliver = delayVote();
-  const read = coordinate({ reads: keys });
+test('a commit without writes starts over if its coordinator has lost and regained the home (rule 18)', async () => {
+  const { txns, router } = cluster.nodes[coordinator].parts;
+  const request = requestOf({ checks: keys.map((key) => check(key, 'present')) });
+  let validated = (_?) => {};
+  const validate = () => new Promise((resolve) => (validated = resolve));
+  const split = splitTxn(request.txn, (key) => router.groupOf(key));
+  const result = txns.run(request, split, { validate }).catch((error) => error);
   await pass(100);
   await cluster.moveLeader(HOME, othersOf(coordinator)[0]);
   await cluster.moveLeader(HOME, coordinator);
   expect(await cluster.settle(incrementBoth())).toMatchObject({ ok: true });
-  deliver();
-  expect(valuesOf(await cluster.settle(read))).toEqual(['2', '2']);
+  validated();
+  expect(await cluster.settle(result)).toBeInstanceOf(NodeError);
 });
 
 test('a slow attempt keeps its locks, also under a new leader of the participant', async () => {

@@ -9,7 +9,7 @@ import { keysOf, type Txn, type TxnFailure, type TxnResult, txnBytes } from '../
 import { limitsOf } from '../../domain/memory-limits.js';
 import { asNodeError, NodeError } from '../../domain/node-error.js';
 import { mergeResults, type SplitTxn, type TxnPart, withinReadLimit } from '../../domain/txn/parts.js';
-import { type AttemptId, nameOf, type TxnLayout, type Vote } from '../../domain/txn/step.js';
+import { type AttemptId, nameOf, type PartResult, type TxnLayout, type Vote } from '../../domain/txn/step.js';
 import type { TxnRequest, WriteIdentity } from '../../ports/kv.js';
 import type { Decision, Decisions, Inquiry, PrepareRequest, TxnCalls } from '../../ports/txn-calls.js';
 import { leaderChanged } from '../contention/locked-key-queue.js';
@@ -50,6 +50,7 @@ export interface CommitInView {
 }
 
 const NO_KEYS: Txn = { checks: [], reads: [], writes: [] };
+const NO_RESULT: PartResult = { verdict: { ok: true, reads: [], writes: [] }, bytes: 0 };
 
 interface Attempt extends CommitInView {
   readonly parts: readonly TxnPart[];
@@ -136,7 +137,7 @@ const orThrow = (result: TxnResult | NodeError): TxnResult => {
  *
  *  1. Prepare the other groups' parts. Each locks its keys, and votes with the result of its evaluation.
  *  2. Propose the decision to the home's log, with the votes and the home's own part. Applying it is the commit point.
- *     A transaction without writes reads the home's part instead.
+ *     One with ranges but no writes only confirms that its term has not ended.
  *  3. Respond, and let the {@link Resolver} tell the participants.
  *
  * Transactions that wait for each other's locks could deadlock. Locking one group after another in ascending order
@@ -178,7 +179,10 @@ export class Coordinator {
     this.#heldBytes = holdingsOf(deps, 'coordinatedBytes', { used: () => this.#bytes });
   }
 
-  /** @throws NodeError, which is `NOT_LEADER` only about the home */
+  /**
+   * Runs a transaction that has writes, or is the commit of a callback transaction.
+   * @throws NodeError, which is `NOT_LEADER` only about the home
+   */
   async run(request: TxnRequest, split: SplitTxn, { validate, failure }: CommitInView = {}): Promise<TxnResult> {
     const { store, clock } = this.#deps;
     const { txn, identity, holder } = request;
@@ -242,7 +246,7 @@ export class Coordinator {
       if (votes === 'busy') return votes;
       if (attempt.failure !== undefined) votes.push(voteAgainst(attempt.id, attempt.failure));
       if (attempt.validate !== undefined) await this.#validate(attempt, votes);
-      if (attempt.layout.writes.length === 0) return await this.#read(attempt, votes);
+      if (attempt.layout.writes.length === 0) return await this.#confirm(attempt, votes);
       this.#checkWanted(attempt);
       isDeciding = true;
     } finally {
@@ -356,14 +360,14 @@ export class Coordinator {
     }
   }
 
-  /** Only a later leader releases the locks of a running attempt, so a read within the term is one under all locks. */
-  async #read({ id, request, parts, layout }: Attempt, votes: readonly Vote[]): Promise<TxnResult | NodeError> {
-    const own = parts.at(-1)!.txn;
+  /** Only a later leader releases the locks of a running attempt, so within the term it has validated under all locks. */
+  async #confirm({ id, request, layout }: Attempt, votes: readonly Vote[]): Promise<TxnResult | NodeError> {
     globalThis.NORI_CHECKS &&
       mustHold('only a transaction without writes logs no decision', request.txn.writes.length === 0);
-    const verdict = await this.#deps.store.reads.txns.evaluate(id.home, own, request.deadlineMs, request.holder);
+    const { reads } = this.#deps.store;
+    if (!reads.withoutBarrier(request.txn.consistency)(id.home)) await reads.barrier(id.home);
     if (!this.#isInTerm(id)) throw leaderChanged(id.home);
-    return resultOfVerdict(request.txn, mergeResults(layout, [...votes, { verdict, bytes: txnBytes(own) }]));
+    return resultOfVerdict(request.txn, mergeResults(layout, [...votes, NO_RESULT]));
   }
 
   /** A rejection is logged too. Otherwise a delayed copy of the request could commit after its caller was told. */

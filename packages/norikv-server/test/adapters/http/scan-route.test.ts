@@ -156,17 +156,19 @@ test('a scan uses the requested consistency and ends when its client disconnects
 
 test('empty pages are followed until one has an entry, except within a hash tag', async () => {
   const entry = { key: Buffer.from('d'), value: Buffer.from('v'), version: { term: 1, index: 1 } };
-  server.node.scan = async ({ token }) => {
+  server.node.scan = async ({ token, openSnapshot }) => {
     const step = token.length === 0 ? 0 : token[1]! - 96;
-    return { entries: step === 3 ? [entry] : [], nextToken: Uint8Array.of(1, 97 + step) };
+    const view = openSnapshot ? Uint8Array.of(1) : undefined;
+    return { entries: step === 3 ? [entry] : [], nextToken: Uint8Array.of(1, 97 + step), view };
   };
   expect(await page('/kv/?limit=1')).toMatchObject({
     entries: [{ key: 'd' }],
     after: 'd',
-    next: '/kv/?limit=1&after=d',
+    next: '/kv/?limit=1&snapshot=true&view=AQ&after=d',
   });
-  expect((await get('/kv/?format=text')).text).toBe('d\tv\n');
-  expect(await page('/kv/?prefix=%7Bt%7D')).toEqual({ entries: [], after: 'a', next: '/kv/?prefix=%7Bt%7D&after=a' });
+  expect((await get('/kv/?format=text&snapshot=false')).text).toBe('d\tv\n');
+  const tagged = '/kv/?prefix=%7Bt%7D&snapshot=false';
+  expect(await page(tagged)).toEqual({ entries: [], after: 'a', next: `${tagged}&after=a` });
 });
 
 test('keys_only reads no values unless the format has versions', async () => {

@@ -216,9 +216,14 @@ export class MemoryNode implements KvNode {
       .filter(({ key }) => upper === undefined || compareKeys(upper, key) >= Number(upperExclusive))
       .sort((a, b) => compareKeys(a.key, b.key) * (range.reverse ? -1 : 1));
     const page = found.slice(0, pageLimit(query.limit));
+    const nextToken = page.length < found.length ? encodeToken(page.at(-1)!.key) : NO_TOKEN;
+    if (query.countOnly) {
+      const needsView = query.openSnapshot && nextToken.length > 0;
+      return { entries: [], count: page.length, nextToken, ...(needsView && { view: Uint8Array.of(1) }) };
+    }
     return {
       entries: page.map(({ key, value, index }) => ({ key, value, version: { term: TERM, index } })),
-      nextToken: page.length < found.length ? encodeToken(page.at(-1)!.key) : NO_TOKEN,
+      nextToken,
     };
   }
 

@@ -89,6 +89,8 @@ export interface ScanQuery extends ScanSelection {
   readonly signal: ScanSignal | undefined;
   /** Whether the caller needs a write grant for the range. Only the receiving node checks it. Default: false. */
   readonly forDelete?: boolean | undefined;
+  /** The caller has passed the read barriers. The scan clears `isLocal` if another member serves one of the groups. */
+  readonly confirmed?: { isLocal: boolean } | undefined;
   /** The encoded view to read in. */
   readonly view?: Uint8Array | undefined;
   /** Reads a first page at one instant. If a further page is needed, it opens a snapshot of `prefix` for that. */

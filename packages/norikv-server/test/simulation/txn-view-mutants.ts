@@ -189,7 +189,13 @@ export const TXN_VIEW_MUTANTS: readonly DirectedMutant[] = [
     views('overtakes a read'),
     'A page is validated before it is read.',
     patch(VIEWS, SCAN, '{ nextToken: NO_VALUE }'),
-    patch(VIEWS, 'return page;', `return ${SCAN};`),
+    patch(VIEWS, '    }\n    return page;', `}\nreturn ${SCAN};`),
+  ),
+  directed(
+    'own-page-unchecked',
+    views('overtakes a read'),
+    "A page of the member's own groups is not validated.",
+    patch(VIEWS, 'await this.#detector.hasChanged(covered, own, query.deadlineMs)', 'false'),
   ),
   directed(
     'suspended-cursor',
@@ -289,7 +295,7 @@ export const TXN_VIEW_MUTANTS: readonly DirectedMutant[] = [
     'part-read-without-a-lease',
     views('does not read its unresolved part'),
     'A deposed leader returns the write of a committed part.',
-    patch('core/transact/txn-views', 'await this.#baselines.confirm(group);', ';'),
+    patch('core/transact/txn-views', 'await confirming;', 'confirming.catch(() => {});'),
   ),
   directed(
     'confirmed-by-an-earlier-barrier',

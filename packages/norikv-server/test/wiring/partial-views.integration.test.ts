@@ -188,6 +188,7 @@ describe('three leaders', () => {
     const [atA, atB] = [a, b].map((key) => vi.spyOn(nodeOf(key).parts.opened.store.reads, 'barrier').mock.calls);
     const view = await open(a);
     await get(view, `${a}2`);
+    await settle(scan(view, a, { consistency: 'linearizable' }));
     expect(atA).toHaveLength(1);
     await get(view, b);
     await get(view, `${b}2`);
@@ -235,6 +236,8 @@ describe('three leaders', () => {
     };
     const near = await timeAll();
     cluster.roundTripMs = (...ends) => (ends.includes(far) ? 150 : 0.5);
+    // The leaders find their fastest followers.
+    await timeAll();
     const calls = callsOf(NODES);
     const beside = await timeAll();
     const update = await cluster.timed(() => send({ reads: [a] }).then(() => cluster.write(a)));
@@ -250,7 +253,7 @@ describe('three leaders', () => {
     ['a get on a third leader', 8, 3, async (tx) => [await tx.get(a), await tx.get(b), await tx.get(c)]],
     ['one request for keys of several leaders', 5, 3, (tx) => tx.getMany([a, b, c])],
     ['a count and a put within one hash tag', 4, 2, async (tx) => tx.put(a, `${await tx.count({ prefix: a })}`)],
-    ['a count without a hash tag, and a put', 9, 6, async (tx) => tx.put(a, `${await tx.count({ prefix: 'p' })}`)],
+    ['a count without a hash tag, and a put', 10, 6, async (tx) => tx.put(a, `${await tx.count({ prefix: 'p' })}`)],
   ];
   test.each(
     works.flatMap(([name, linearizable, lease, work]) =>
@@ -262,7 +265,7 @@ describe('three leaders', () => {
     await cluster.clock.advanceAsync(2_000);
     await cluster.settle(Promise.all([a, b, c].map((key) => cluster.write(`${key}wakes`))));
     await cluster.clock.advanceAsync(2 * ROUND_TRIP_MS);
-    const tookMs = await cluster.timed(() => cluster.client()(work, { consistency }));
+    const tookMs = await cluster.timed(() => cluster.client('current', consistency)(work));
     await cluster.clock.advanceAsync(3 * ROUND_TRIP_MS);
     expect(Math.round(tookMs / ROUND_TRIP_MS)).toBe(roundTrips);
   });

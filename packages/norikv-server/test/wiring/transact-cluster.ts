@@ -1,6 +1,5 @@
 // Real nodes in virtual time, with the SDK's `transact` loop. Its requests go to the leaders, like the Node.js SDK's.
 import { Rng } from 'nori-testkit';
-import { Consistency } from 'norikv-protocol';
 import { ClientScope } from '../../../norikv-client/src/common/client-scope.js';
 import { NoriError } from '../../../norikv-client/src/common/errors.js';
 import { unpooledRows } from '../../../norikv-client/src/common/rows.js';
@@ -65,7 +64,7 @@ export class TransactCluster extends VirtualCluster {
   }
 
   /** Returns the `transact` of a new client. */
-  client(kind: ClientKind = 'current') {
+  client(kind: ClientKind = 'current', consistency = 'linearizable') {
     const { clock } = this;
     const after = (ms, callback) => {
       const timer = clock.setTimer(ms, callback);
@@ -75,15 +74,19 @@ export class TransactCluster extends VirtualCluster {
     const scope = new ClientScope(time, TIMEOUT_MS, () => {});
     const send = async (given, { timeoutMs }) => {
       const unchanged = given.unchanged?.length > 0 ? given.unchanged : undefined;
-      const txn = { ...given, unchanged, ...(kind === 'current' ? {} : { run: undefined, contended: undefined }) };
+      const txn = {
+        ...given,
+        unchanged,
+        consistency,
+        ...(kind === 'current' ? {} : { run: undefined, contended: undefined }),
+      };
       if (kind !== 'rest' || txn.openView === undefined) return this.send(txn, timeoutMs);
       const { view } = await this.send({ ...txnOf({}), openView: 'transaction' }, timeoutMs);
       return { ...(await this.send({ ...txnOf({}), reads: txn.reads, view }, timeoutMs)), view };
     };
     const scanSource = (range, timeoutMs) => ({
       page: (token, limit) => {
-        const { consistency: level, maxStalenessMs: _, ...keys } = range;
-        const consistency = level === Consistency.LEASE ? 'lease' : 'linearizable';
+        const { maxStalenessMs: _, ...keys } = range;
         const query = scanQuery({ ...keys, consistency, token, limit, deadlineMs: clock.monotonic() + timeoutMs });
         return this.#request(range.prefix.length > 0 ? range.prefix : range.start, (node) => node.scan(query));
       },

@@ -189,9 +189,10 @@ describe.each([
 
   test('a write that overtakes a read is a change (rule 21)', async () => {
     const view = await open();
-    const { forwarder, service } = cluster.nodes[via];
-    const releases = [hold(forwarder, 'scan', 'before'), hold(storeOf(1).reads.txns, 'evaluateConfirmed', 'before')];
-    const reads = Promise.all([read(view, a), service.scan(scanQuery({ view })).catch(({ code }) => code)]);
+    const { service } = cluster.nodes[via];
+    const scanInView = service.scan.bind(service);
+    const releases = [hold(service, 'scan', 'before'), hold(storeOf(1).reads.txns, 'evaluateConfirmed', 'before')];
+    const reads = Promise.all([read(view, a), scanInView(scanQuery({ view })).catch(({ code }) => code)]);
     await pass(50);
     await write(putOf(a, '1'));
     for (const release of releases) release();

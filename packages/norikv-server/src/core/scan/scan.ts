@@ -175,8 +175,8 @@ export const shapeOf = ({ limit, keysOnly, countOnly, withExpiry }: ShapeOptions
 
 const readOwnGroup = async (only: GroupId, page: PageContext): Promise<Merged> => {
   const { reads } = page.context.store;
-  const { consistency } = page.query;
-  if (consistency !== 'stale_ok' && !reads.withoutBarrier(consistency)(only)) await reads.barrier(only);
+  const { consistency, confirmed } = page.query;
+  if (consistency !== 'stale_ok' && !confirmed && !reads.withoutBarrier(consistency)(only)) await reads.barrier(only);
   return readMerged([only], { ...readOf(page, SINGLE_GROUP_SKIP_BUDGET), isInstant: true });
 };
 
@@ -217,12 +217,15 @@ const readGroups = async (
       assigned.push(...its);
     }
     gathering.request(assigned);
-    const { readable, failure } = await readableGroups(store, own, consistency, BARRIER_MS_MAX, clock);
+    const { readable, failure } = query.confirmed
+      ? { readable: own, failure: undefined }
+      : await readableGroups(store, own, consistency, BARRIER_MS_MAX, clock);
     if (failure !== undefined) gathering.noteFailure(failure);
     // A replica may have been removed during the wait.
     const followed = followable(store, usable);
     const local = [...readable, ...followed.map(({ group }) => group)].filter((group) => coverage.serve(group));
     if (local.length < groups.length) page.onRemote?.();
+    if (local.length < groups.length && query.confirmed) query.confirmed.isLocal = false;
     // A follower cannot wait for a lock. It leaves such a page to the leader.
     const isInstant = page.isInstant === true && readable.length === 1;
     merged = await readMerged(

@@ -215,9 +215,11 @@ export class TxnViews implements TransactionViews {
     if (query.withExpiry && !query.keysOnly && !query.countOnly && isOneKey(range)) {
       return this.#getAsPage(view, read, range.start, query);
     }
-    const page = await this.#deps.forwarder.scan(query);
+    const unchanged = await this.#scanOwnGroups(read, range, query);
+    const page = unchanged ?? (await this.#deps.forwarder.scan(query));
     const covered = coveredRange(query, page.nextToken);
     narrow?.(covered);
+    if (unchanged !== undefined) return page;
     const conflict = await this.#leaders.validate(baselines, [covered], undefined, query.deadlineMs, query.consistency);
     if (conflict !== undefined) {
       throw this.#readConflict(view, conflict.cause, given.prefix.length > 0 ? given.prefix : given.start);
@@ -301,6 +303,31 @@ export class TxnViews implements TransactionViews {
   #readOfComplete({ baselines }: TxnView): RegisteredRead {
     const { member, serial } = baselines[0]!;
     return { baselines, instant: member === this.#deps.peers.nodeId ? serial : undefined };
+  }
+
+  /** Reads and validates a page after the run's one barrier per group. Undefined: it needs the ordinary path. */
+  async #scanOwnGroups(read: RegisteredRead, range: KeyRange, query: ScanQuery): Promise<ScanPage | undefined> {
+    const { store, peers, node } = this.#deps;
+    const own = read.baselines.find(({ member }) => member === peers.nodeId);
+    const groups = this.#leaders.groupsOf([range]);
+    if (own === undefined || !groups.every((group) => store.log.mayLead(group))) return undefined;
+    const confirmed = { isLocal: true };
+    try {
+      await Promise.all(groups.map((group) => this.#confirm(group, read.instant, query.consistency)));
+      const page = await node.scan({ ...query, confirmed });
+      if (!confirmed.isLocal) return undefined;
+      const covered = { ...coveredRange(query, page.nextToken), groups };
+      return (await this.#detector.hasChanged(covered, own, query.deadlineMs)) ? undefined : page;
+    } catch (error) {
+      if (isRetryableRefusal(asNodeError(error))) return undefined;
+      throw error;
+    }
+  }
+
+  /** Undefined: the group needs no further barrier for this read. Rejects with a `NodeError`. */
+  #confirm(group: GroupId, instant: number | undefined, consistency?: ReadConsistency): Promise<void> | undefined {
+    if (instant !== undefined && this.#baselines.isConfirmed(group, instant)) return undefined;
+    return this.#deps.store.reads.withoutBarrier(consistency)(group) ? undefined : this.#baselines.confirm(group);
   }
 
   /** The SDKs read an expiry by a scan of one key, which should need only that key's leader. */
@@ -410,8 +437,8 @@ export class TxnViews implements TransactionViews {
     let verdict: TxnVerdict | undefined;
     try {
       if (store.log.mayLead(group)) {
-        const isConfirmed = instant !== undefined && this.#baselines.isConfirmed(group, instant);
-        if (!isConfirmed && !store.reads.withoutBarrier(consistency)(group)) await this.#baselines.confirm(group);
+        const confirming = this.#confirm(group, instant, consistency);
+        if (confirming !== undefined) await confirming;
         const locked =
           own && keys.length === 1 && !hasChecks ? this.#current.readLocked(group, keys[0]!, own) : undefined;
         if (locked !== undefined) return { ok: true, reads: [locked], writes: [] };

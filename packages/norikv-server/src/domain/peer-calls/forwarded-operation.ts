@@ -193,6 +193,7 @@ export const encodeForwarded = ({
     if (hasWrites) writeIdentity(operation.identity, to);
     encodeTxn(operation.txn, to);
     if (operation.txn.lock !== undefined) writeLock(operation.txn.lock, to);
+    else if (!hasWrites && operation.txn.consistency === 'lease') to.u8(CONSISTENCIES.indexOf('lease'));
     return to.view();
   }
   to.u8(KIND[operation.kind]);
@@ -230,6 +231,7 @@ export const decodeForwarded = (bytes: Uint8Array): ForwardedOperation => {
     const identity = kind === KIND.txn ? readIdentity(from) : undefined;
     let txn = decodeTxn(from);
     if (kind === KIND.txn && from.remaining > 0) txn = { ...txn, lock: readLock(from) };
+    else if (from.remaining > 0 && CONSISTENCIES[from.u8()] === 'lease') txn = { ...txn, consistency: 'lease' };
     if (kind === KIND.readOnlyTxn && txn.writes.length > 0) throw new RangeError('a read-only transaction has writes');
     return { ...common, operation: { kind: 'txn', txn, identity } };
   }

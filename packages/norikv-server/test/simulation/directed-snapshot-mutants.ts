@@ -253,4 +253,16 @@ export const DIRECTED_SNAPSHOT_MUTANTS: readonly DirectedMutant[] = [
     'A read-only transaction over several groups is not validated.',
     patch('core/transact/txn-views', 'cause === undefined && ranges.length > 0', 'false'),
   ),
+  directed(
+    'page-passes-later-locks',
+    instant('a validated transaction that precedes'),
+    'A page of one group waits only for the locks at its start.',
+    patch('core/scan/instant-page', 'SKIP_BUDGET), isInstant: true', 'SKIP_BUDGET), isInstant: false'),
+  ),
+  directed(
+    'cut-trusts-one-lease',
+    instant('only if all its callers do'),
+    'One caller chooses the lease for all callers of a cut.',
+    patch('core/snapshots/commit-freezes', 'handles.every(', 'handles.some('),
+  ),
 ];

@@ -28,6 +28,12 @@ export const TWO_PHASE_COMMIT_MUTANTS: readonly DirectedMutant[] = [
     patch('core/txn/coordinator', 'asked.clear();', '{}'),
   ),
   directed(
+    'commit-of-a-deposed-home',
+    failover('its coordinator is cut off'),
+    'A commit without writes succeeds without a read barrier of its home.',
+    patch('core/txn/coordinator', 'await reads.barrier(id.home);', ';'),
+  ),
+  directed(
     'read-outlasts-its-term',
     failover('lost and regained the home'),
     'A commit without writes succeeds after a later leader has released its locks.',

@@ -2,12 +2,15 @@
 
 import { LIMITS } from 'norikv-protocol';
 import { afterEach, describe, expect, test, vi } from 'vitest';
+import { lacking } from '../../../../test/support/prerequisites.js';
 import { CommitFreezes } from '../../src/core/snapshots/commit-freezes.js';
 import { HeldCuts } from '../../src/core/snapshots/held-cuts.js';
 import { SnapshotScans } from '../../src/core/snapshots/snapshot-scans.js';
 import { NodeError } from '../../src/domain/node-error.js';
+import { splitTxn } from '../../src/domain/txn/parts.js';
+import { hasReleased, importReleasedNode, LATEST } from '../cluster/released-build.js';
 import { text, utf8 } from '../core/fixture.js';
-import { check, incrementOf, putOf, touchOf, transact, valuesOf } from '../core/txns.js';
+import { check, incrementOf, putOf, requestOf, touchOf, transact, valuesOf } from '../core/txns.js';
 import { GROUPS, SnapshotCluster } from './snapshot-cluster.js';
 
 let c: SnapshotCluster;
@@ -164,6 +167,32 @@ describe('a first page', () => {
     expect(pageValues(await c.settle(page))).toEqual(['new', 'new', 'new']);
   });
 
+  test('of one group does not show a write without a validated transaction that precedes it (rule 10)', async () => {
+    await launch('gather', 3, [1]);
+    const leader = c.leaderOf(1);
+    /** Locks a key, and commits when the returned function is called. */
+    const locking = (key) => {
+      const request = requestOf({ writes: [putOf(key, 'txn')] });
+      const { promise, resolve } = Promise.withResolvers();
+      const split = splitTxn(request.txn, () => 1);
+      void c.nodes[leader].parts.txns.run(request, split, { validate: () => promise });
+      return () => resolve(undefined);
+    };
+    const commitFirst = locking(keys[0]);
+    await c.pass(50);
+    const page = first(leader);
+    await c.pass(20);
+    const commitSecond = locking(keys[1]);
+    await c.pass(50);
+    // A transaction that has its locks takes effect before this write, which may be in its range.
+    const isLocked = c.storeOf(leader).reads.isLocked(1, utf8(keys[1]));
+    await c.set([keys[2]], 'later');
+    commitFirst();
+    await c.pass(50);
+    commitSecond();
+    expect(pageValues(await c.settle(page))).toEqual(['txn', isLocked ? 'txn' : '0', 'later']);
+  });
+
   test('is not served by a leader that has been cut off (rule 10)', async () => {
     await launch('gather', 3, [1]);
     const leader = c.leaderOf(1);
@@ -189,6 +218,36 @@ describe('a first page', () => {
     expect(release).toHaveBeenCalledOnce();
   });
 });
+
+test('a cut trusts a lease only if all its callers do (rule 20)', async () => {
+  await launch('gather');
+  const leader = c.leaderOf(1);
+  await c.settle(c.openAndClose(leader));
+  const barriers = vi.spyOn(c.storeOf(leader).log, 'readBarrier');
+  const opening = (consistency?) => c.call({ openView: 'snapshot', consistency }, leader);
+  await c.settle(Promise.all([opening('lease'), opening('lease')]));
+  expect(barriers).not.toHaveBeenCalled();
+  await c.settle(Promise.all([opening('lease'), opening()]));
+  expect(barriers).toHaveBeenCalledTimes(GROUPS.length);
+});
+
+test.skipIf(lacking(hasReleased(LATEST.commit), 'fetch the full git history'))(
+  'first pages and read-only transactions have the right sum beside nodes of the last release',
+  { timeout: 120_000 },
+  async () => {
+    c = new SnapshotCluster(3, GROUPS.length, { leaderPlacement: 'spread' });
+    c.running = ['n1', 'n2', 'n3'];
+    const released = { build: await importReleasedNode() };
+    await c.bootstrap({ n2: released, n3: released });
+    keys = GROUPS.map((group) => c.keyIn(group, `k${group}.`));
+    await c.set(keys, '0');
+    transfers();
+    for (let i = 0; i < 10; i++) {
+      expect(sum(pageValues(await c.settle(first('n1'))))).toBe(0);
+      for (const via of c.running) expect(sum(valuesOf(await c.settle(reading(via))))).toBe(0);
+    }
+  },
+);
 
 test('1,000 slow scans of one user complete after 15 minutes, and abandoned ones end', async () => {
   await launch('gather', 1);

@@ -164,13 +164,25 @@ test.each([
   expect([await finalValues(), aborts()]).toEqual([['2', '2'], []]);
 });
 
-test('a commit without writes starts over if its coordinator has lost and regained the home (rule 18)', async () => {
+/** Starts a commit that has ranges but no writes. Its validation ends with `validated`. */
+const commitWithoutWrites = () => {
   const { txns, router } = cluster.nodes[coordinator].parts;
   const request = requestOf({ checks: keys.map((key) => check(key, 'present')) });
-  let validated = (_?) => {};
-  const validate = () => new Promise((resolve) => (validated = resolve));
+  const { promise, resolve: validated } = Promise.withResolvers<void>();
   const split = splitTxn(request.txn, (key) => router.groupOf(key));
-  const result = txns.run(request, split, { validate }).catch((error) => error);
+  return { result: txns.run(request, split, { validate: () => promise }).catch((error) => error), validated };
+};
+
+test('a commit without writes fails if its coordinator is cut off (rule 18)', async () => {
+  const { result, validated } = commitWithoutWrites();
+  await pass(100);
+  cluster.partition(coordinator, othersOf(coordinator));
+  validated();
+  expect(await cluster.settle(result)).toBeInstanceOf(NodeError);
+});
+
+test('a commit without writes starts over if its coordinator has lost and regained the home (rule 18)', async () => {
+  const { result, validated } = commitWithoutWrites();
   await pass(100);
   await cluster.moveLeader(HOME, othersOf(coordinator)[0]);
   await cluster.moveLeader(HOME, coordinator);

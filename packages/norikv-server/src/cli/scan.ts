@@ -12,7 +12,6 @@ import { usageFailure } from './failure.js';
 import { addFreshness, type FreshnessFlags, parseFreshness } from './freshness.js';
 import { bytesCell, exitEarly, formatTable, type OutputFormat, writeOut, writeResult } from './output.js';
 import { sessionOptions, withClient, withSnapshotClient } from './session.js';
-import { StopSignal } from './stop-signal.js';
 import { refuseWildcard } from './wildcards.js';
 
 interface ScanFlags extends FreshnessFlags {
@@ -58,10 +57,9 @@ export const scanCommand = (): Command =>
       if (snapshot && query.consistency === 'stale_ok') {
         throw usageFailure('--snapshot and --consistency stale_ok are mutually exclusive');
       }
-      if (snapshot) void new StopSignal().received.then((name) => exitEarly(128 + constants.signals[name]));
       const { output } = session;
       const keysOnly = flags.keysOnly === true;
-      await (snapshot ? withSnapshotClient : withClient)(session, async (client) => {
+      await (snapshot ? withStoppableSnapshot : withClient)(session, async (client) => {
         const { prefix } = flags;
         if (prefix?.includes('*') && (await countKeys(client, { ...freshness, snapshot, prefix, limit: 1 })) === 0) {
           refuseWildcard(prefix);
@@ -75,6 +73,17 @@ export const scanCommand = (): Command =>
         return writeArray(client.scan({ ...query, withExpiry: !keysOnly }), keysOnly);
       });
     });
+
+/** A signal would otherwise end the process at once, and leave the snapshot open for a minute. */
+const withStoppableSnapshot: typeof withClient = async (session, use) => {
+  const stop = (name: NodeJS.Signals): void => void exitEarly(128 + constants.signals[name]);
+  process.once('SIGINT', stop).once('SIGTERM', stop);
+  try {
+    return await withSnapshotClient(session, use);
+  } finally {
+    process.off('SIGINT', stop).off('SIGTERM', stop);
+  }
+};
 
 /** As in the REST API. Beside a prefix an empty key is no bound, for a script's first page. */
 const boundsOf = ({ prefix, start, after, reverse }: ScanFlags): Pick<ScanOptions, 'gt' | 'gte' | 'lt'> => {

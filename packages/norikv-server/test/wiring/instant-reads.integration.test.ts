@@ -20,6 +20,8 @@ const launch = async (placement, size = 3, groups = GROUPS) => {
   c = await SnapshotCluster.launch(placement, size, {}, groups);
   keys = GROUPS.map((group) => c.keyIn(Math.min(group, groups.length), `k${group}.`));
   await c.set(keys, '0');
+  // The followers apply a write a little later.
+  await c.pass(500);
 };
 const first = (via, options = {}) => c.page({ prefix: utf8('k'), openSnapshot: true, ...options }, via);
 const pageValues = ({ entries }) => entries.map(({ value }) => text(value));

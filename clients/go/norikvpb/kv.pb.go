@@ -1919,12 +1919,17 @@ type WatchRequest struct {
 	Prefixes [][]byte `protobuf:"bytes,2,rep,name=prefixes,proto3" json:"prefixes,omitempty"`
 	// Sends the existing keys first, as puts. Ignored if `cursor` is set.
 	Initial bool `protobuf:"varint,3,opt,name=initial,proto3" json:"initial,omitempty"`
-	// Resumes after the response that had this cursor. The keys and prefixes must be the same, in any order.
+	// Continues after the response that had this `cursor` or `resume`, on any node. The keys and prefixes must be the
+	// same, in any order.
 	Cursor string `protobuf:"bytes,4,opt,name=cursor,proto3" json:"cursor,omitempty"`
 	// The longest time between two responses: from 200 to 60,000. 0 means the default of 5,000.
 	ProgressIntervalMs uint32 `protobuf:"varint,5,opt,name=progress_interval_ms,json=progressIntervalMs,proto3" json:"progress_interval_ms,omitempty"`
 	// Also sends a change when a key expires.
-	Expiries      bool `protobuf:"varint,6,opt,name=expiries,proto3" json:"expiries,omitempty"`
+	Expiries bool `protobuf:"varint,6,opt,name=expiries,proto3" json:"expiries,omitempty"`
+	// Sends each Raft group's changes without waiting for another group, so a transaction over several groups may arrive
+	// in parts. By default, an unreachable group can delay the others. A watch may drop this option when it resumes. One
+	// that adds it fails with COMPACTED, if its cursor is from a response with `whole` and its keys are in several groups.
+	Partial       bool `protobuf:"varint,7,opt,name=partial,proto3" json:"partial,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2001,8 +2006,16 @@ func (x *WatchRequest) GetExpiries() bool {
 	return false
 }
 
-// Changes, encoded as columns with one element per change. A response may have none. The changes of one transaction or
-// atomic batch are in one response.
+func (x *WatchRequest) GetPartial() bool {
+	if x != nil {
+		return x.Partial
+	}
+	return false
+}
+
+// Changes, encoded as columns with one element per change. A response may have none. Each change arrives exactly once,
+// and those of one key in order. The changes of one transaction or atomic batch in one Raft group are in one response.
+// See `whole` for transactions over several groups.
 type WatchResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// One byte per change: 1 put, 2 delete, 3 touch, 4 expire. A caller must skip changes of other kinds.
@@ -2029,7 +2042,18 @@ type WatchResponse struct {
 	// Set in every response of a stream that sends expiries.
 	Expiries bool `protobuf:"varint,11,opt,name=expiries,proto3" json:"expiries,omitempty"`
 	// The node cannot reach a majority of the nodes, so another may serve the watch better. Each change causes a response.
-	NoQuorum      bool `protobuf:"varint,12,opt,name=no_quorum,json=noQuorum,proto3" json:"no_quorum,omitempty"`
+	NoQuorum bool `protobuf:"varint,12,opt,name=no_quorum,json=noQuorum,proto3" json:"no_quorum,omitempty"`
+	// The position within the initial state after these changes. Only a response without `cursor` has it, and none before
+	// the node has its starting positions. A caller that keeps what it has received passes the latest one as
+	// `WatchRequest.cursor`, and the initial state continues without `reset`. A response with `reset` voids earlier ones.
+	// If the initial state cannot continue, it starts over with `reset`. Only a node of 0.7.0 fails with COMPACTED
+	// instead; the caller then watches again with `initial` and no cursor.
+	Resume string `protobuf:"bytes,13,opt,name=resume,proto3" json:"resume,omitempty"`
+	// Transactions arrive whole: after each response with a cursor, the caller has all or none of a transaction's watched
+	// changes. Set if all watched keys are in one Raft group. Otherwise it needs feature level 15, and no `partial`.
+	// A transaction can still arrive in parts if it began before that level, before a watch without `initial` started,
+	// or before the watch resumed from a cursor whose response lacked this flag.
+	Whole         bool `protobuf:"varint,14,opt,name=whole,proto3" json:"whole,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2144,6 +2168,20 @@ func (x *WatchResponse) GetExpiries() bool {
 func (x *WatchResponse) GetNoQuorum() bool {
 	if x != nil {
 		return x.NoQuorum
+	}
+	return false
+}
+
+func (x *WatchResponse) GetResume() string {
+	if x != nil {
+		return x.Resume
+	}
+	return ""
+}
+
+func (x *WatchResponse) GetWhole() bool {
+	if x != nil {
+		return x.Whole
 	}
 	return false
 }
@@ -2715,14 +2753,15 @@ const file_norikv_v1_kv_proto_rawDesc = "" +
 	"\aversion\x18\x01 \x01(\v2\x12.norikv.v1.VersionR\aversion\x12\x18\n" +
 	"\adeleted\x18\x02 \x01(\bR\adeleted\x12\x14\n" +
 	"\x05value\x18\x03 \x01(\x12R\x05value\x12\"\n" +
-	"\rexpires_at_ms\x18\x04 \x01(\x04R\vexpiresAtMs\"\xbe\x01\n" +
+	"\rexpires_at_ms\x18\x04 \x01(\x04R\vexpiresAtMs\"\xd8\x01\n" +
 	"\fWatchRequest\x12\x12\n" +
 	"\x04keys\x18\x01 \x03(\fR\x04keys\x12\x1a\n" +
 	"\bprefixes\x18\x02 \x03(\fR\bprefixes\x12\x18\n" +
 	"\ainitial\x18\x03 \x01(\bR\ainitial\x12\x16\n" +
 	"\x06cursor\x18\x04 \x01(\tR\x06cursor\x120\n" +
 	"\x14progress_interval_ms\x18\x05 \x01(\rR\x12progressIntervalMs\x12\x1a\n" +
-	"\bexpiries\x18\x06 \x01(\bR\bexpiries\"\xd0\x02\n" +
+	"\bexpiries\x18\x06 \x01(\bR\bexpiries\x12\x18\n" +
+	"\apartial\x18\a \x01(\bR\apartial\"\xfe\x02\n" +
 	"\rWatchResponse\x12\x14\n" +
 	"\x05kinds\x18\x01 \x01(\fR\x05kinds\x12\x12\n" +
 	"\x04keys\x18\x02 \x03(\fR\x04keys\x12\x16\n" +
@@ -2737,7 +2776,9 @@ const file_norikv_v1_kv_proto_rawDesc = "" +
 	"\x12unreachable_groups\x18\n" +
 	" \x01(\rR\x11unreachableGroups\x12\x1a\n" +
 	"\bexpiries\x18\v \x01(\bR\bexpiries\x12\x1b\n" +
-	"\tno_quorum\x18\f \x01(\bR\bnoQuorum\"\x83\x06\n" +
+	"\tno_quorum\x18\f \x01(\bR\bnoQuorum\x12\x16\n" +
+	"\x06resume\x18\r \x01(\tR\x06resume\x12\x14\n" +
+	"\x05whole\x18\x0e \x01(\bR\x05whole\"\x83\x06\n" +
 	"\x0eOperationFrame\x12\x19\n" +
 	"\bfirst_id\x18\x01 \x01(\rR\afirstId\x12\x14\n" +
 	"\x05kinds\x18\x02 \x01(\fR\x05kinds\x12\x12\n" +

@@ -24,6 +24,10 @@ export interface WatchBatchFields {
   readonly expiries?: boolean;
   /** The node cannot reach a majority of the nodes. */
   readonly noQuorum?: boolean;
+  /** Continues the initial state, if it is passed as a cursor. Absent in a batch with a cursor. */
+  readonly resume?: string;
+  /** Transactions arrive whole. */
+  readonly whole?: boolean;
 }
 
 /** In the order of their numbers, which start at 1. */
@@ -41,6 +45,7 @@ export const encodeWatchResponse = (batch: WatchBatchFields, allocate?: Allocate
     kinds[i] = KINDS.indexOf(changes[i]!.kind) + 1;
     expires ||= changes[i]!.expiresAtMs !== 0;
   }
+  const resume = batch.resume ? utf8Encoder.encode(batch.resume) : undefined;
   const write = (cursor: Uint8Array, to: FieldWriter): void => {
     to.bytes(1, kinds);
     for (const { key } of changes) to.element(2, key);
@@ -54,6 +59,8 @@ export const encodeWatchResponse = (batch: WatchBatchFields, allocate?: Allocate
     to.integer(10, batch.unreachableGroups);
     to.integer(11, batch.expiries ? 1 : 0);
     to.integer(12, batch.noQuorum ? 1 : 0);
+    if (resume !== undefined) to.bytes(13, resume);
+    to.integer(14, batch.whole ? 1 : 0);
   };
   return encodeFields(utf8Encoder.encode(batch.cursor), write, allocate);
 };
@@ -77,6 +84,8 @@ class WatchResponseDecoder extends FieldReader {
     let unreachableGroups = 0;
     let expiries = false;
     let noQuorum = false;
+    let resume = '';
+    let whole = false;
     this.begin(message);
     while (this.hasMore) {
       const tag = this.tag();
@@ -86,10 +95,22 @@ class WatchResponseDecoder extends FieldReader {
       else if (tag >>> 3 === 10) unreachableGroups = this.uint32(tag & 7);
       else if (tag >>> 3 === 11) expiries = this.uint32(tag & 7) !== 0;
       else if (tag >>> 3 === 12) noQuorum = this.uint32(tag & 7) !== 0;
+      else if (tag >>> 3 === 13) resume = utf8Decoder.decode(this.bytes(tag & 7));
+      else if (tag >>> 3 === 14) whole = this.uint32(tag & 7) !== 0;
       else this.#readColumn(tag >>> 3, tag & 7);
     }
-    const batch = { changes: this.#changes(), cursor, synced, reset, unreachableGroups, ...(expiries && { expiries }) };
-    return noQuorum ? { ...batch, noQuorum } : batch;
+    const batch: { -readonly [Name in keyof WatchBatchFields]: WatchBatchFields[Name] } = {
+      changes: this.#changes(),
+      cursor,
+      synced,
+      reset,
+      unreachableGroups,
+    };
+    if (expiries) batch.expiries = true;
+    if (noQuorum) batch.noQuorum = true;
+    if (resume !== '') batch.resume = resume;
+    if (whole) batch.whole = true;
+    return batch;
   }
 
   #readColumn(field: number, wire: number): void {

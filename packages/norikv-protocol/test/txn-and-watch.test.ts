@@ -72,7 +72,7 @@ const results: fc.Arbitrary<TxnResultFields> = fc.oneof(
   ),
 );
 
-const batches: fc.Arbitrary<WatchBatchFields> = fc.record({
+const batchFields = {
   changes: few(
     fc.record({
       kind: fc.constantFrom('put', 'delete', 'touch'),
@@ -86,7 +86,11 @@ const batches: fc.Arbitrary<WatchBatchFields> = fc.record({
   synced: fc.boolean(),
   reset: fc.boolean(),
   unreachableGroups: fc.nat(1024),
-});
+};
+const batches: fc.Arbitrary<WatchBatchFields> = fc.oneof(
+  fc.record(batchFields),
+  fc.record({ ...batchFields, resume: fc.string({ minLength: 1 }), whole: fc.constant(true) }),
+);
 
 const encoded = <D extends DescMessage>(schema: D, init: object): Uint8Array =>
   toBinary(schema, create(schema, init as MessageInitShape<D>));

@@ -13,6 +13,8 @@ export interface WatchQuery {
   readonly progressIntervalMs: number;
   /** Also deliver changes of kind `expire`. */
   readonly expiries?: boolean;
+  /** No group waits for another, so transactions may arrive in parts. */
+  readonly partial?: boolean;
   readonly holder?: Holder;
 }
 
@@ -28,6 +30,10 @@ export interface ChangeBatch {
   readonly expiries?: boolean;
   /** This node cannot reach a majority of the nodes. */
   readonly noQuorum?: boolean;
+  /** Continues the initial state, if it is passed as a cursor. Only a batch without a cursor has it. */
+  readonly resume?: string;
+  /** Transactions arrive whole. */
+  readonly whole?: boolean;
 }
 
 /** The feed reads only as fast as its consumer calls `next`, so a transport calls it when its output has drained. */

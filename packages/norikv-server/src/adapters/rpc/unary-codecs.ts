@@ -135,7 +135,15 @@ class RequestDecoder extends FieldReader {
     this.begin(message);
     const keys: Uint8Array[] = [];
     const prefixes: Uint8Array[] = [];
-    const query = { keys, prefixes, initial: false, cursor: '', progressIntervalMs: 0, expiries: false };
+    const query = {
+      keys,
+      prefixes,
+      initial: false,
+      cursor: '',
+      progressIntervalMs: 0,
+      expiries: false,
+      partial: false,
+    };
     while (this.hasMore) {
       const tag = this.tag();
       if (tag >>> 3 === 1) keys.push(this.bytes(tag & 7).slice());
@@ -144,6 +152,7 @@ class RequestDecoder extends FieldReader {
       else if (tag >>> 3 === 4) query.cursor = Buffer.from(this.bytes(tag & 7)).toString();
       else if (tag >>> 3 === 5) query.progressIntervalMs = this.uint32(tag & 7);
       else if (tag >>> 3 === 6) query.expiries = this.uint32(tag & 7) !== 0;
+      else if (tag >>> 3 === 7) query.partial = this.uint32(tag & 7) !== 0;
       else this.skip(tag & 7);
       if (keys.length + prefixes.length > LIMITS.watchRangesMax) {
         this.fail(`has over ${LIMITS.watchRangesMax} keys and prefixes, which is the limit`, 'the watch');

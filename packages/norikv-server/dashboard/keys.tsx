@@ -111,7 +111,8 @@ export const Keys = () => {
     setEntries(undefined);
     setNext(undefined);
     const prefix = encodeURIComponent(input.current!.value);
-    void browse(`kv/?keys_only=true&limit=${PAGE_KEYS}${prefix === '' ? '' : `&prefix=${prefix}`}`, []);
+    // The user may ask for the next page at any time, so the list keeps no snapshot.
+    void browse(`kv/?keys_only=true&snapshot=false&limit=${PAGE_KEYS}${prefix === '' ? '' : `&prefix=${prefix}`}`, []);
   };
 
   return (

@@ -149,7 +149,7 @@ export class ChangeStream implements Subscriber, QueuedReader {
     const { tail, budget } = this.#context;
     tail.subscribe(this);
     this.#unpark();
-    const collector = new ChangeCollector(this, budget.bytesMax);
+    const collector = new ChangeCollector(this, budget.bytesMax(this.holder));
     const selected: ChangedEntry[] = [];
     const count = this.groups.length;
     for (let i = 0; i < count && !collector.isFull; i++)
@@ -242,7 +242,7 @@ export class ChangeStream implements Subscriber, QueuedReader {
   }
 
   #dropFetched(catchUp: CatchUp): void {
-    this.#context.budget.release(catchUp.fetchedBytes);
+    this.#context.budget.release(this.holder, catchUp.fetchedBytes);
     catchUp.fetched = undefined;
     catchUp.fetchedBytes = 0;
   }
@@ -275,7 +275,7 @@ export class ChangeStream implements Subscriber, QueuedReader {
     const confirmedMs = groups.map(({ group, confirm }) =>
       confirm ? sentMs : tail.leaders.confirmedMs(group, nodeId),
     );
-    const request = { waitMs: 0, bytesMax: budget.bytesMax, ranges, expiries: this.expiries, groups };
+    const request = { waitMs: 0, bytesMax: budget.bytesMax(this.holder), ranges, expiries: this.expiries, groups };
     const read = client.read(nodeId, request, readsChanges && budget.isAmple);
     const results = await read.catch(() => []);
     const byGroup = new Map(results.map((result) => [result.group, result]));
@@ -320,8 +320,8 @@ export class ChangeStream implements Subscriber, QueuedReader {
       if (position.index > index || (status === 'ok' && isLeader && position.index >= appliedIndex)) {
         catchUp.fetched = result;
         catchUp.fetchedBytes = entries.reduce((sum, { bytes }) => sum + bytes, 0);
-        budget.hold(catchUp.fetchedBytes);
-        budget.countRead(catchUp.fetchedBytes);
+        budget.hold(this.holder, catchUp.fetchedBytes);
+        budget.countRead(this.holder, catchUp.fetchedBytes);
         catchUp.lacking = [];
         catchUp.failures = 0;
         if (status === 'ok' && isLeader && position.index >= appliedIndex)

@@ -42,11 +42,11 @@ const isLater = (version: Version, position: Version): boolean =>
 export class InitialState implements PacedReader {
   /** Why it cannot continue. */
   error: NodeError | undefined;
+  readonly holder: Holder;
   readonly wake: () => void;
   readonly #context: InitialStateContext;
   readonly #ranges: KeyRanges;
   readonly #startOf: (key: Uint8Array) => Version;
-  readonly #holder: Holder;
   readonly #abort = new AbortController();
   #keysRead = 0;
   #prefixesRead = 0;
@@ -63,7 +63,7 @@ export class InitialState implements PacedReader {
     onWake: () => void,
     holder?: Holder,
   ) {
-    this.#holder = holder;
+    this.holder = holder;
     this.#context = context;
     this.#ranges = ranges;
     this.#startOf = startOf;
@@ -101,16 +101,16 @@ export class InitialState implements PacedReader {
 
   #setRows(rows: readonly ScanEntry[]): void {
     const { budget } = this.#context;
-    budget.release(this.#rowBytes);
+    budget.release(this.holder, this.#rowBytes);
     this.#rows = this.#abort.signal.aborted ? [] : rows;
     this.#rowBytes = sizeOfChanges(this.#rows);
-    budget.hold(this.#rowBytes);
+    budget.hold(this.holder, this.#rowBytes);
   }
 
   async #read(): Promise<void> {
     const { clock, budget } = this.#context;
-    const gets = Math.min(budget.isScarce ? 1 : GETS_MAX, this.#ranges.keys.length - this.#keysRead);
-    const unreserve = budget.reserve(gets > 0 ? gets * LIMITS.valueBytesMax : LIMITS.scanPageBytesMax);
+    const gets = Math.min(budget.isScarce(this.holder) ? 1 : GETS_MAX, this.#ranges.keys.length - this.#keysRead);
+    const unreserve = budget.reserve(this.holder, gets > 0 ? gets * LIMITS.valueBytesMax : LIMITS.scanPageBytesMax);
     const finish = (): void => {
       this.#isReading = false;
       this.wake();
@@ -120,7 +120,7 @@ export class InitialState implements PacedReader {
       const deadlineMs = clock.monotonic() + READ_TIMEOUT_MS;
       const rows = await (gets > 0 ? this.#get(gets, deadlineMs) : this.#scan(deadlineMs)).finally(unreserve);
       this.#setRows(rows.filter(({ key, version }) => !isLater(version, this.#startOf(key))));
-      budget.countRead(this.#rowBytes);
+      budget.countRead(this.holder, this.#rowBytes);
       finish();
     } catch (cause) {
       const error = asNodeError(cause);
@@ -145,14 +145,14 @@ export class InitialState implements PacedReader {
       end: undefined,
       endInclusive: false,
       reverse: false,
-      limit: budget.isScarce ? SMALL_PAGE_ROWS : LIMITS.scanLimitDefault,
+      limit: budget.isScarce(this.holder) ? SMALL_PAGE_ROWS : LIMITS.scanLimitDefault,
       token: this.#token,
       withExpiry: true,
       consistency: 'linearizable',
       maxStalenessMs: 0,
       deadlineMs,
       signal: this.#abort.signal,
-      holder: this.#holder,
+      holder: this.holder,
     });
     this.#token = nextToken;
     if (nextToken.length === 0) this.#prefixesRead++;

@@ -68,6 +68,11 @@ export class ChangeServer {
     return this.#reader.read(request);
   }
 
+  /** 0: this node has no replica of the group. */
+  appliedIndex(group: GroupId): number {
+    return this.#deps.history.applied(group)?.index ?? 0;
+  }
+
   /** The groups whose leadership a lease or a quorum confirms. Starts unused ones if this is their expected leader. */
   async locate(groups: readonly GroupId[]): Promise<readonly GroupId[]> {
     if (this.#isClosed) return [];

@@ -27,7 +27,7 @@ export interface StreamContext {
 class CatchUp {
   /** The index that a read barrier has returned. Undefined: the leader has yet to confirm the group. */
   target: number | undefined;
-  /** From the latest response. Unlike the target, it follows the leader. */
+  /** From the leader's latest response. Unlike the target, it follows the log. */
   progress: LeaderProgress | undefined;
   /** The node that is being asked. */
   asked: string | undefined;
@@ -51,8 +51,8 @@ export const compacted = (why: string): NodeError =>
  * groups that others lead, but an SDK opens one stream and never parses a cursor.
  *
  * 1. The leader of each group confirms it with a read barrier. That sets or checks the position, and sets a target.
- * 2. The stream reads from the leader until the live tail covers its position. If the leader lacks the history, the
- *    stream asks the other replicas.
+ * 2. The stream reads from replicas until the live tail covers its position: from the local one up to the index that
+ *    the leader has last reported, and otherwise from the leader. If that lacks the history, it asks the others.
  * 3. It then reads the live tail. It returns to step 2 if it falls behind, and to step 1 if the group is unreachable.
  *
  * Invariants:
@@ -176,21 +176,18 @@ export class ChangeStream implements Subscriber, QueuedReader {
     const position = this.positions[at]!;
     const window = tail.windows.get(group);
     if (tail.leaders.isUnreachable(group)) this.#setCatchUp(at, new CatchUp());
-    else if (window !== undefined && position.index >= window.start.index && this.#mayJoin(at, window.end)) {
+    else if (window !== undefined && tail.covers(this, group, position.index) && this.#mayJoin(at, window.end)) {
       if (catchUp !== undefined) this.#setCatchUp(at, undefined);
       this.positions[at] = collector.collect(window.entries, position, window.end, selected);
     } else if (catchUp === undefined) this.#setCatchUp(at, new CatchUp(0));
   }
 
-  /** Whether the live tail has the stream's changes, and is not behind what the stream knows of the leader. */
+  /** Whether the stream has reached its target, and the live tail is not behind what the stream knows of the leader. */
   #mayJoin(at: number, end: TimedPosition): boolean {
     const catchUp = this.#catchUps?.get(at);
     if (catchUp === undefined) return true;
     const { index } = this.positions[at]!;
-    const { filteredIndex } = this.#context.tail.followed.get(this.groups[at]!)!;
-    return (
-      index >= Math.max(filteredIndex, catchUp.target!) && Math.max(index, end.index) >= (catchUp.progress?.index ?? 0)
-    );
+    return index >= catchUp.target! && Math.max(index, end.index) >= (catchUp.progress?.index ?? 0);
   }
 
   /** Call right after a {@link ChangeStream.take} that returned nothing, to be woken by the next change. */
@@ -248,11 +245,16 @@ export class ChangeStream implements Subscriber, QueuedReader {
   }
 
   /** Undefined: the group needs no read now, or has no known leader. */
-  #nodeToAsk(at: number, { fetched, asked, lacking }: CatchUp): string | undefined {
+  #nodeToAsk(at: number, { fetched, asked, lacking, progress }: CatchUp): string | undefined {
     const { tail, client } = this.#context;
     const group = this.groups[at]!;
     const leader = tail.leaders.leaderOf(group);
     if (fetched !== undefined || leader === undefined) return undefined;
+    const local = client.nodeId;
+    if (progress !== undefined && (asked ?? local) === local && !lacking.includes(local)) {
+      const isAhead = this.positions[at]!.index < Math.min(progress.index, client.appliedIndex(group));
+      if (isAhead) return asked === undefined ? local : undefined;
+    }
     const other = lacking.includes(leader)
       ? client.membersOf(group).find((host) => !lacking.includes(host))
       : undefined;
@@ -285,7 +287,9 @@ export class ChangeStream implements Subscriber, QueuedReader {
       if (!isCurrent) continue;
       const { group, after } = groups[i]!;
       const result = byGroup.get(group);
-      if (result?.status === 'ok') catchUp.progress = progressOf(result, sentMs, confirmedMs[i]!);
+      if (result?.status === 'ok' && nodeId === tail.leaders.leaderOf(group)) {
+        catchUp.progress = progressOf(result, sentMs, confirmedMs[i]!);
+      }
       if (after !== this.positions[at] || this.#accept(at, catchUp, nodeId, result)) {
         catchUp.asked = undefined;
       } else failed.push(catchUp);
@@ -331,7 +335,7 @@ export class ChangeStream implements Subscriber, QueuedReader {
       // Other groups have filled the response.
       if (status === 'ok' && index < appliedIndex) return true;
     }
-    const isFallback = catchUp.lacking.length > 0 && !isLeader;
+    const isFallback = (catchUp.lacking.length > 0 || nodeId === client.nodeId) && !isLeader;
     if (result?.status !== 'missing' && !(isFallback && ++catchUp.failures >= FOLLOWER_ATTEMPTS_MAX)) return false;
     catchUp.lacking = [...catchUp.lacking, nodeId];
     catchUp.failures = 0;

@@ -24,9 +24,6 @@ const BUSY_ENTRIES = 3;
 const BUSY_PAUSE_MS = 10;
 /** After subscribers have left, the filter is narrowed within so many seconds. */
 const NARROW_SECONDS = 10;
-/** If new filters have voided all responses of a node for this long, the filter takes every key. */
-const VOIDED_MS = 500;
-const EVERY_KEY = new KeyRanges([], ['']);
 
 export interface Subscriber {
   readonly ranges: KeyRanges;
@@ -39,13 +36,15 @@ export interface Subscriber {
 /** A long poll in flight. */
 interface Poll {
   readonly filter: ChangeFilter;
+  /** Counts the changes of the filter. */
+  readonly revision: number;
   readonly groups: readonly GroupRead[];
 }
 
 /** What the tail knows about a group with a window. */
 export interface FollowedGroup {
-  /** The window has been filled with the current filter after this index. */
-  filteredIndex: number;
+  /** For each revision of the filter that has filled the window: the last index up to which it has. Both ascend. */
+  readonly fills: { readonly revision: number; readonly index: number }[];
   /** The latest progress that the window has reached. */
   reached: LeaderProgress;
   /** The leader's last response ended before its applied index. */
@@ -67,8 +66,8 @@ const covers = (filter: ChangeFilter, other: ChangeFilter): boolean =>
  * 4. A subscriber that has read everything parks. An index finds it when one of its keys changes.
  *
  * Invariants:
- * - The filter covers every subscriber, and a new filter voids the polls in flight. A window therefore has every change
- *   for the subscribers that already read it. Others may join it only from its `filteredIndex` on.
+ * - Every revision of the filter covers the subscribers of its time, but a poll in flight may have an earlier one. So a
+ *   subscriber reads a window only after the last entry that an earlier revision has fetched ({@link LiveTail.covers}).
  * - Subscribers are woken when a group becomes stale, but not for a backlog, which any burst of writes causes.
  * - A parked subscriber is woken before a window gains one of its changes or closes. Until then it has implicitly read
  *   up to the ends of the windows, so an idle watch costs nothing while other keys change.
@@ -79,7 +78,8 @@ export class LiveTail {
   readonly #client: ReplicaClient;
   readonly #clock: Clock;
   readonly #recent = new RecentEntries();
-  readonly #subscribers = new Set<Subscriber>();
+  /** With the revision of the filter from which each is covered. */
+  readonly #subscribers = new Map<Subscriber, number>();
   readonly #parked = new Set<Subscriber>();
   /** Those to wake when a group catches up. */
   readonly #lagging = new Set<Subscriber>();
@@ -87,13 +87,10 @@ export class LiveTail {
   readonly #index = new RangeIndex<Subscriber>();
   /** The current poll of each node. */
   readonly #polls = new Map<string, Poll>();
-  /** The nodes whose last poll has failed, was voided, or has left a backlog. */
+  /** The nodes whose last poll has failed, or has left a backlog. */
   readonly #unfinished = new Set<string>();
-  /** By node: since when all its responses have been voided. */
-  readonly #voidedSinceMs = new Map<string, number>();
-  /** The filter is not narrowed before this time. */
-  #wideUntilMs = 0;
   #filter: ChangeFilter = { ranges: NO_RANGES };
+  #revision = 0;
   /** Since the filter was last computed from all subscribers. */
   #departures = 0;
   #seconds = 0;
@@ -121,10 +118,19 @@ export class LiveTail {
   /** Idempotent. */
   subscribe(subscriber: Subscriber): void {
     if (this.#subscribers.has(subscriber)) return;
-    this.#subscribers.add(subscriber);
     this.#index.add(subscriber);
     this.leaders.retain(subscriber.groups);
     if (!covers(this.#filter, subscriber)) this.#setFilter([this.#filter, subscriber]);
+    this.#subscribers.set(subscriber, this.#revision);
+  }
+
+  /** Whether the group's window has all changes for the subscriber after this index. */
+  covers(subscriber: Subscriber, group: GroupId, index: number): boolean {
+    const window = this.windows.get(group);
+    if (window === undefined || index < window.start.index) return false;
+    const own = this.#subscribers.get(subscriber)!;
+    for (const fill of this.#followed.get(group)!.fills) if (fill.revision < own && fill.index > index) return false;
+    return true;
   }
 
   /** Idempotent. */
@@ -162,7 +168,7 @@ export class LiveTail {
     this.#noteProgress(group, reached, this.#clock.monotonic());
     if (this.windows.has(group) || !this.leaders.isRetained(group)) return;
     this.#recent.open(group, position);
-    this.#followed.set(group, { filteredIndex: position.index, reached, hasBacklog: false, isStale: false });
+    this.#followed.set(group, { fills: [], reached, hasBacklog: false, isStale: false });
     this.#schedulePolls();
   }
 
@@ -189,10 +195,13 @@ export class LiveTail {
   /** Call about once a second. */
   everySecond(): void {
     this.#recent.age();
-    if (this.#clock.monotonic() < this.#wideUntilMs || (this.#departures === 0 && this.#wideUntilMs === 0)) return;
+    for (const [group, { fills }] of this.#followed) {
+      while (fills.length > 0 && fills[0]!.index <= this.windows.get(group)!.start.index) fills.shift();
+    }
+    if (this.#departures === 0) return;
     if (4 * this.#departures < this.#subscribers.size && ++this.#seconds < NARROW_SECONDS) return;
-    this.#departures = this.#seconds = this.#wideUntilMs = 0;
-    this.#setFilter([...this.#subscribers]);
+    this.#departures = this.#seconds = 0;
+    this.#setFilter([...this.#subscribers.keys()]);
   }
 
   #setFilter(all: readonly ChangeFilter[]): void {
@@ -200,12 +209,12 @@ export class LiveTail {
     const filter = { ranges, expiries: all.some((each) => each.expiries) };
     if (covers(filter, this.#filter) && covers(this.#filter, filter)) return;
     this.#filter = filter;
-    for (const [group, followed] of this.#followed) followed.filteredIndex = this.windows.get(group)!.end.index;
+    this.#revision++;
     this.#schedulePolls();
   }
 
   #wakeAll(): void {
-    for (const subscriber of this.#subscribers) subscriber.wake();
+    for (const subscriber of this.#subscribers.keys()) subscriber.wake();
   }
 
   #schedulePolls(pauseMs = 0): void {
@@ -234,15 +243,13 @@ export class LiveTail {
         poll?.filter === this.#filter &&
         poll.groups.length === groups.length &&
         poll.groups.every(({ group, after }, at) => group === groups[at]!.group && after === groups[at]!.after);
-      if (!isSame) void this.#poll(nodeId, { filter: this.#filter, groups });
+      if (!isSame) void this.#poll(nodeId, { filter: this.#filter, revision: this.#revision, groups });
     }
   }
 
   async #poll(nodeId: string, poll: Poll): Promise<void> {
     const isUrgent = poll.groups[0]!.after!.index < this.#urgentIndex;
-    // Without a short poll, frequent new filters would void every response.
-    const waitMs =
-      this.#unfinished.delete(nodeId) || this.#polls.has(nodeId) || isUrgent ? SHORT_WAIT_MS : POLL_WAIT_MS;
+    const waitMs = this.#unfinished.delete(nodeId) || isUrgent ? SHORT_WAIT_MS : POLL_WAIT_MS;
     this.#polls.set(nodeId, poll);
     const { filter, groups } = poll;
     const sentMs = this.#clock.monotonic();
@@ -251,11 +258,7 @@ export class LiveTail {
       .read(nodeId, { waitMs, bytesMax: POLL_BYTES_MAX, ...filter, groups }, true)
       .catch(() => undefined);
     if (results === undefined) this.#unfinished.add(nodeId);
-    else if (filter !== this.#filter) this.#noteVoided(nodeId);
-    else {
-      this.#voidedSinceMs.delete(nodeId);
-      this.#accept(groups, results);
-    }
+    else this.#accept(poll, results);
     const nowMs = this.#clock.monotonic();
     for (const result of results ?? []) {
       if (result.status !== 'ok') continue;
@@ -271,18 +274,7 @@ export class LiveTail {
     else this.#clock.setTimer(RETRY_DELAY_MS, again, { unref: true });
   }
 
-  /** If watches start faster than a distant or busy leader responds, no window would ever advance. */
-  #noteVoided(nodeId: string): void {
-    const nowMs = this.#clock.monotonic();
-    const sinceMs = this.#voidedSinceMs.get(nodeId) ?? nowMs;
-    this.#voidedSinceMs.set(nodeId, sinceMs);
-    if (nowMs - sinceMs < VOIDED_MS) return;
-    this.#voidedSinceMs.clear();
-    this.#wideUntilMs = nowMs + 1000 * NARROW_SECONDS;
-    this.#setFilter([this.#filter, { ranges: EVERY_KEY }]);
-  }
-
-  #accept(groups: readonly GroupRead[], results: readonly GroupChanges[]): void {
+  #accept({ groups, revision }: Poll, results: readonly GroupChanges[]): void {
     const count = results.reduce((sum, { entries }) => sum + entries.length, 0);
     if (count >= BUSY_ENTRIES) this.#schedulePolls(BUSY_PAUSE_MS);
     const starts = new Map(groups.map(({ group, after }) => [group, after!.index]));
@@ -291,6 +283,7 @@ export class LiveTail {
       if (window === undefined || window.end.index !== starts.get(group)) continue;
       if (position.index < appliedIndex) this.#followed.get(group)!.hasBacklog = true;
       if (position.index > window.end.index) {
+        this.#noteFill(group, revision, position.index);
         for (const { changes } of entries) {
           for (const { kind, key } of changes) {
             if (this.#parked.size > 0) this.#index.visit(key, kind === 'expire' ? wakeForExpiry : wake);
@@ -311,7 +304,15 @@ export class LiveTail {
     }
   }
 
-  /** Returns false if the window ends before the progress. Otherwise even a voided poll proves that it is current. */
+  /** Wakes the subscribers that came after this revision, because the window is about to lack their changes. */
+  #noteFill(group: GroupId, revision: number, index: number): void {
+    if (revision < this.#revision) for (const [each, own] of this.#subscribers) if (own > revision) each.wake();
+    const { fills } = this.#followed.get(group)!;
+    while (fills.length > 0 && fills.at(-1)!.revision >= revision) fills.pop();
+    fills.push({ revision, index });
+  }
+
+  /** Returns false if the window ends before the progress. Otherwise even an unused response proves it current. */
   #noteProgress(group: GroupId, progress: LeaderProgress, nowMs: number): boolean {
     const followed = this.#followed.get(group);
     if (followed === undefined) return true;
@@ -322,7 +323,7 @@ export class LiveTail {
     followed.reached = { ...latest, areExpiriesLate: progress.areExpiriesLate };
     followed.hasBacklog = false;
     followed.isStale = false;
-    if (progress.areExpiriesLate !== reached.areExpiriesLate) this.#subscribers.forEach(wakeForExpiry);
+    if (progress.areExpiriesLate !== reached.areExpiriesLate) for (const each of this.#subscribers.keys()) wakeForExpiry(each);
     if (hasBacklog || !isRecent(reached, nowMs)) {
       this.#lagging.forEach(wake);
       this.#lagging.clear();

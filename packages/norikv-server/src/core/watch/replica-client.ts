@@ -29,7 +29,7 @@ const WINDOW_BYTES = { min: 512 * 1024, max: 4 * 1024 * 1024 };
 const newWindow = (): ReadWindow => new ReadWindow(WINDOW_BYTES.min, WINDOW_BYTES.max);
 
 export interface ReplicaClientDependencies {
-  readonly server: Pick<ChangeServer, 'locate' | 'pin' | 'read'>;
+  readonly server: Pick<ChangeServer, 'appliedIndex' | 'locate' | 'pin' | 'read'>;
   readonly clock: Clock;
   readonly peers: Pick<GroupPeers, 'nodeId' | 'membersOf'>;
   /** Undefined: there are no other nodes. */
@@ -60,6 +60,11 @@ export class ReplicaClient {
 
   membersOf(group: GroupId): readonly string[] {
     return this.#deps.peers.membersOf(group);
+  }
+
+  /** Of the local replica. 0: there is none. */
+  appliedIndex(group: GroupId): number {
+    return this.#deps.server.appliedIndex(group);
   }
 
   async locate(nodeId: string, groups: readonly GroupId[]): Promise<readonly GroupId[]> {

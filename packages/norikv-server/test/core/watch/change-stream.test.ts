@@ -21,6 +21,7 @@ test('a stream fails with COMPACTED if the last replica that might have its hist
   const client = new ReplicaClient({
     clock,
     server: {
+      appliedIndex: () => 9,
       locate: async (groups) => groups,
       pin: () => {},
       read: async () => [{ group, status: 'missing', position, appliedIndex: 9, entries: [] }],

@@ -89,7 +89,7 @@ export const rejectedJson = (txn: Txn, rejection: Rejection) => {
   };
 };
 
-export const batchJson = ({ changes, cursor, synced, reset, unreachableGroups }: Batch): object => ({
+export const batchJson = ({ changes, cursor, resume, synced, reset, unreachableGroups }: Batch): object => ({
   changes: changes.map(({ kind, key, value, version, expiresAtMs }) => ({
     kind,
     ...bytesField('key', key),
@@ -98,6 +98,7 @@ export const batchJson = ({ changes, cursor, synced, reset, unreachableGroups }:
     ...expiryField(expiresAtMs),
   })),
   cursor: cursor || undefined,
+  resume,
   synced,
   reset,
   unreachableGroups,

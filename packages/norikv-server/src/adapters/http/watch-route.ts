@@ -41,8 +41,10 @@ const KEEPALIVE = ': keepalive\n\n';
 const stateOf = ({ cursor, synced, unreachableGroups }: ChangeBatch): string =>
   `${cursor} ${synced} ${unreachableGroups}`;
 
-const eventOf = (batch: ChangeBatch): string =>
-  `${batch.cursor === '' ? '' : `id: ${batch.cursor}\n`}data: ${JSON.stringify(batchJson(batch))}\n\n`;
+const eventOf = (batch: ChangeBatch): string => {
+  const id = batch.cursor || batch.resume;
+  return `${id === undefined ? '' : `id: ${id}\n`}data: ${JSON.stringify(batchJson(batch))}\n\n`;
+};
 
 const startEvents = (response: ServerResponse): void => {
   response.shouldKeepAlive = false;
@@ -83,8 +85,7 @@ const write = (response: ServerResponse, text: string): Promise<void> =>
  *
  * 1. The headers go out with the first batch, so that an earlier failure has its HTTP status. The exception is
  *    {@link sendRetryEvent}.
- * 2. Each batch is one event whose ID is the cursor. The batches of the initial state have no ID, so a client that
- *    reconnects during it sends no `Last-Event-ID` and starts over.
+ * 2. Each batch is one event whose ID is the cursor, or during the initial state its `resume`.
  * 3. A batch without news is a comment. It keeps proxies and the port's idle timeout from closing the connection.
  * 4. A later failure is an `error` event, after which the connection closes.
  *

@@ -8,6 +8,7 @@ import { sizeOfChanges } from '../../domain/peer-calls/read-changes.js';
 import type { Change } from '../../domain/watch/change.js';
 import { type KeyRanges, keyBytes } from '../../domain/watch/key-ranges.js';
 import { NO_TOKEN } from '../scan/scan-range.js';
+import type { LoadPosition } from './cursor.js';
 import type { InitialReads } from './initial-reads.js';
 import type { PacedReader, ResponseBudget } from './response-budget.js';
 
@@ -24,6 +25,8 @@ const RETRIED: ReadonlySet<ErrorCodeName> = new Set([
   'DEADLINE_EXCEEDED',
 ]);
 
+export const LOAD_START: LoadPosition = { finished: 0, token: NO_TOKEN };
+
 export interface InitialStateContext {
   readonly reads: InitialReads;
   readonly budget: ResponseBudget;
@@ -36,21 +39,24 @@ const isLater = (version: Version, position: Version): boolean =>
 
 /**
  * Reads the existing keys of a watch with ordinary gets and scans, one page at a time. It holds no snapshot, so it
- * continues on a new leader and waits for a slow consumer. It skips keys that were written after the watch's starting
- * positions: the change stream delivers those, and would otherwise take them back to older versions first.
+ * continues on a new leader or on another node, and waits for a slow consumer. It skips keys that were written after
+ * the watch's starting positions: the change stream delivers those, and would otherwise take them back to older
+ * versions first.
  */
 export class InitialState implements PacedReader {
   /** Why it cannot continue. */
   error: NodeError | undefined;
+  /** Every key up to here has been taken. */
+  position: LoadPosition;
   readonly holder: Holder;
   readonly wake: () => void;
   readonly #context: InitialStateContext;
   readonly #ranges: KeyRanges;
   readonly #startOf: (key: Uint8Array) => Version;
   readonly #abort = new AbortController();
-  #keysRead = 0;
-  #prefixesRead = 0;
-  #token: Uint8Array = NO_TOKEN;
+  #keysRead: number;
+  #prefixesRead: number;
+  #token: Uint8Array;
   #rows: readonly ScanEntry[] = [];
   #rowBytes = 0;
   #isReading = false;
@@ -62,7 +68,12 @@ export class InitialState implements PacedReader {
     startOf: (key: Uint8Array) => Version,
     onWake: () => void,
     holder?: Holder,
+    position: LoadPosition = LOAD_START,
   ) {
+    this.position = position;
+    this.#keysRead = Math.min(position.finished, ranges.keys.length);
+    this.#prefixesRead = position.finished - this.#keysRead;
+    this.#token = position.token;
     this.holder = holder;
     this.#context = context;
     this.#ranges = ranges;
@@ -80,8 +91,6 @@ export class InitialState implements PacedReader {
 
   /** Returns the next keys as puts. If none is at hand, it starts a read and calls `onWake` after it. */
   take(): Change[] {
-    const isReadDue = this.#rows.length === 0 && !this.#isReading && !this.isComplete;
-    if (isReadDue && this.#context.budget.mayRead(this)) void this.#read();
     const changes: Change[] = [];
     // A whole page, because the rest of one would stay in memory while the consumer stalls.
     let room = LIMITS.scanPageBytesMax;
@@ -91,6 +100,9 @@ export class InitialState implements PacedReader {
       changes.push({ kind: 'put', key, value, version, expiresAtMs });
     }
     this.#setRows(this.#rows.slice(changes.length));
+    if (this.#rows.length > 0 || this.#isReading) return changes;
+    this.position = { finished: this.#keysRead + this.#prefixesRead, token: this.#token };
+    if (changes.length === 0 && !this.isComplete && this.#context.budget.mayRead(this)) void this.#read();
     return changes;
   }
 

@@ -323,7 +323,8 @@ export class LiveTail {
     followed.reached = { ...latest, areExpiriesLate: progress.areExpiriesLate };
     followed.hasBacklog = false;
     followed.isStale = false;
-    if (progress.areExpiriesLate !== reached.areExpiriesLate) for (const each of this.#subscribers.keys()) wakeForExpiry(each);
+    if (progress.areExpiriesLate !== reached.areExpiriesLate)
+      for (const each of this.#subscribers.keys()) wakeForExpiry(each);
     if (hasBacklog || !isRecent(reached, nowMs)) {
       this.#lagging.forEach(wake);
       this.#lagging.clear();

@@ -6,6 +6,7 @@ import { isAtEnd, type SplitBoundary } from '../../domain/cluster/split-boundary
 import { keyText } from '../../domain/codec/byte-text.js';
 import type { Holder } from '../../domain/holders.js';
 import type { TimedPosition } from '../../domain/kv/timed-position.js';
+import { asNodeError } from '../../domain/node-error.js';
 import { KeyRanges, keyBytes } from '../../domain/watch/key-ranges.js';
 import type { WatchQuery } from '../../ports/change-feed.js';
 import type { Router } from '../requests/router.js';
@@ -19,11 +20,14 @@ export interface WatchPlan {
   readonly rangesHash: number;
   /** Ascending. */
   readonly groups: readonly GroupId[];
-  /** False if the watch has a cursor. */
+  /** Whether the watch must deliver an initial state, or the rest of one. */
   readonly initial: boolean;
   readonly progressIntervalMs: number;
   readonly holder?: Holder;
 }
+
+/** Where a watch continues. On a node with one group, there may be too many positions. */
+export type WatchOrigin = Pick<Cursor, 'positions' | 'load'>;
 
 const validate = ({ keys, prefixes, progressIntervalMs }: WatchQuery): void => {
   const { watchRangesMax, keyBytesMax, watchProgressMsMin: min, watchProgressMsMax: max } = LIMITS;
@@ -57,10 +61,10 @@ export class WatchPlanner {
   }
 
   /**
-   * @returns the plan, and the positions of the query's cursor. On a node with one group, there may be too many
+   * @returns the plan, and its origin unless it starts afresh
    * @throws NodeError `INVALID_ARGUMENT`, `COMPACTED`
    */
-  plan(query: WatchQuery): { readonly plan: WatchPlan; readonly positions: readonly TimedPosition[] | undefined } {
+  plan(query: WatchQuery): { readonly plan: WatchPlan; readonly origin: WatchOrigin | undefined } {
     validate(query);
     const ranges = new KeyRanges(query.keys.map(keyText), query.prefixes.map(keyText));
     const cursor = query.cursor === '' ? undefined : decodeCursor(query.cursor);
@@ -69,11 +73,30 @@ export class WatchPlanner {
       expiries: query.expiries === true,
       rangesHash: hashOfRanges(ranges),
       groups: this.#groupsOf(ranges),
-      initial: query.initial && cursor === undefined,
+      initial: cursor === undefined ? query.initial : cursor.load !== undefined,
       progressIntervalMs: query.progressIntervalMs || LIMITS.watchProgressMsDefault,
       holder: query.holder,
     };
-    return { plan, positions: cursor && this.#positionsOf(cursor, plan) };
+    return { plan, origin: cursor && this.#originOf(cursor, plan) };
+  }
+
+  /** Undefined: the cursor is that of an initial state which must start over. */
+  #originOf(cursor: Cursor, plan: WatchPlan): WatchOrigin | undefined {
+    const { load } = cursor;
+    if (load === undefined) return { positions: this.#positionsOf(cursor, plan) };
+    if (
+      cursor.rangesHash === plan.rangesHash &&
+      load.finished > plan.ranges.keys.length + plan.ranges.prefixes.length
+    ) {
+      throw invalid('The cursor is beyond the last key or prefix. Pass it exactly as a watch returned it.');
+    }
+    try {
+      const positions = this.#positionsOf(cursor, plan);
+      return positions.length === plan.groups.length ? { positions, load } : undefined;
+    } catch (error) {
+      if (asNodeError(error).code === 'COMPACTED') return undefined;
+      throw error;
+    }
   }
 
   #groupsOf({ keys, prefixes }: KeyRanges): readonly GroupId[] {

@@ -87,3 +87,25 @@ test('accepts arbitrary bytes with a valid checksum, or rejects them as invalid'
     { numRuns: 500 },
   );
 });
+
+test('reads a cursor with starts and an initial state, which 0.7.0 parses as pairs of varints', () => {
+  const golden = 'AW5vcmlrdi1jdXJzb3ItdjMFAwKHjpw4h46cOIeOnDiHjpw4EhSAwOKF42gLkAPPDwCJAwIDAWvIAQBVc3ol';
+  const positions = [
+    { term: 9, index: 20, timeMs: 1_800_000_000_000 },
+    { term: 3, index: 400, timeMs: 1_799_999_999_000 },
+  ];
+  const load = { finished: 2, token: Uint8Array.of(1, 107, 200) };
+  const stored = { clusterId: new Uint8Array(16).fill(7), rangesHash: 5, positions, starts: [20, 7], load };
+  expect([encodeCursor(stored), decodeCursor(golden)]).toEqual([golden, stored]);
+  for (const each of [
+    stored,
+    { ...stored, load: undefined },
+    { ...stored, positions: [positions[0]], starts: undefined },
+  ]) {
+    expect(decodeCursor(encodeCursor(each))).toEqual(each);
+    const lastBytes = Buffer.from(encodeCursor(each), 'base64url')
+      .subarray(18, -4)
+      .filter((byte) => byte < 128);
+    expect(lastBytes.length % 2).toBe(0);
+  }
+});

@@ -54,5 +54,9 @@ test('a response to an earlier filter serves the earlier subscribers, and wakes 
   responders[0]([{ group, status: 'ok', position: { term: 1, index: 5 }, appliedIndex: 5, entries: [] }]);
   await clock.advanceAsync(1);
   expect(woken).toEqual(['late']);
-  expect([tail.covers(early, group, 0), tail.covers(late, group, 4), tail.covers(late, group, 5)]).toEqual([true, false, true]);
+  expect([tail.covers(early, group, 0), tail.covers(late, group, 4), tail.covers(late, group, 5)]).toEqual([
+    true,
+    false,
+    true,
+  ]);
 });

@@ -336,6 +336,15 @@ class UnfinishedTest(ViewsTest):
         self.assert_refused(r"never awaited tx.get\(", forgetful)
         self.assert_refused("returned a coroutine", returns_coroutines)
 
+    def test_the_result_of_a_touch_is_true(self) -> None:
+        async def renew(tx: norikv.AsyncTransaction) -> None:
+            if not await tx.touch(self.a, ttl=60):
+                tx.delete(self.a)
+
+        self.run_async(lambda db: db.transact(renew))
+        self.db.transact(lambda tx: tx.touch(self.b, ttl=60) or tx.delete(self.b))
+        self.assertEqual(self.values(), [1, 1, 1])
+
     def test_a_failed_or_unfinished_task_prevents_the_commit(self) -> None:
         async def refused(tx: norikv.AsyncTransaction) -> None:
             tx.increment(self.b)

@@ -36,6 +36,9 @@ test('Lsm refuses a surplus argument, an undefined keyspace, and an unset bound 
   for (const range of [{ gte: 'a', lt: undefined }, { gt: undefined, lt: 'b' }, { gte: '' }]) {
     expect(() => [...lsm.scanSync(range)]).toThrow('is undefined');
   }
+  await expect(lsm.deleteRange({ prefix: 'a', gt: '2' })).rejects.toThrow('whole key');
+  await expect(lsm.batch([{ type: 'deleteRange', prefix: 'a', lt: 'z' }])).rejects.toThrow('whole key');
+  expect(() => [...lsm.scanSync({ prefix: 'a', gte: '2' })]).toThrow('whole key');
   for (const range of [
     { prefix: 'a', gt: '' },
     { prefix: 'a', lt: undefined },
@@ -66,6 +69,10 @@ test.each([
     ['an object', () => db.put({ id: 1 }, 'new')],
     ['an object', () => db.batch([{ type: 'put', key: 'a', value: [{}] }])],
     ['an object', () => db.batch().put('a', {}, { valueEncoding: 'buffer' })],
+    ['an object', () => db.clear(Promise.resolve({ gte: 'z' }))],
+    ['an object', () => db.clear(new Map([['gte', 'z']]))],
+    ['an object', () => db.keys(Promise.resolve({ gte: 'z' }))],
+    ['an object', () => db.put('a', 'new', Promise.resolve({ ttlMs: 1 }))],
     ['or array', () => db.del(['a', 'b'])],
     ['limit', () => db.iterator({ limit: Number.NaN })],
     ['limit', () => db.sublevel('s').keys({ limit: '10' })],

@@ -78,11 +78,17 @@ test('entries returns copies of the newest values in any range', () => {
     const bounds = Object.keys(conditions)
       .flatMap((name) => (rng.chance(0.3) ? [[name, randomKey()]] : []))
       .filter(([name, bound]) => name !== 'prefix' || bound.length > 0);
+    const { prefix } = Object.fromEntries(bounds);
+    if (prefix && bounds.some(([, bound]) => bound.length > 0 && !conditions.prefix(bound, prefix))) {
+      expect(() => table.entries(Object.fromEntries(bounds))).toThrow('whole key');
+      continue;
+    }
     const expected = model.filter(([key]) => bounds.every(([name, bound]) => conditions[name](key, bound)));
     const reverse = rng.chance(0.5);
     expect([...table.entries({ ...Object.fromEntries(bounds), reverse })]).toEqual(
       reverse ? expected.reverse() : expected,
     );
   }
+  expect(() => table.entries({ gte: undefined })).toThrow('gte is undefined');
   expect(() => table.entries({ from: 'a' })).toThrow('no option "from"');
 });

@@ -217,8 +217,12 @@ class AsyncSnapshot(_Reader):
 class Buffered:  # asyncio only
     """The result of a write of ``tx``. Awaiting it is allowed, as for the client's writes, and does nothing."""
 
-    def __await__(self) -> Generator[Any, None, None]:
+    def __init__(self, result: Optional[bool] = None) -> None:
+        self._result = result
+
+    def __await__(self) -> Generator[Any, None, Optional[bool]]:
         yield from ()
+        return self._result
 
 
 class AsyncTransaction(_Reader, TxWrites[Buffered]):
@@ -229,6 +233,7 @@ class AsyncTransaction(_Reader, TxWrites[Buffered]):
 
     _view: Run
     _buffered = Buffered()
+    _touched = Buffered(True)
 
     @explained
     async def get(self, key: Bytes, *, with_expiry: bool = False, timeout: Optional[Seconds] = None) -> Optional[Entry]:

@@ -18,6 +18,8 @@ class TxWrites(Generic[Result]):
     _view: Run
     _buffered: Result
     """What each method returns."""
+    _touched: Result
+    """The commit fails unless a touched key exists. So code that tests the result, as for the client, gets true."""
 
     @explained
     def put(self, key: Bytes, value: Bytes, *, ttl: Optional[Seconds] = None, keep_ttl: bool = False) -> Result:
@@ -65,7 +67,8 @@ class TxWrites(Generic[Result]):
     @explained
     def touch(self, key: Bytes, *, ttl: Optional[Seconds]) -> Result:
         """Replaces a key's expiry. If the key does not exist, ``transact`` raises ``ConditionError``."""
-        return self._write(Touch(key, ttl=ttl))
+        self._write(Touch(key, ttl=ttl))
+        return self._touched
 
     @explained
     def check(self, check: Check) -> Result:

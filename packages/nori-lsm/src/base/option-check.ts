@@ -1,5 +1,6 @@
 // Refuses unknown option names, and prefixes that are given without a value.
 import { optionsProblem } from 'nori-observe/option-names';
+import { compareKeys } from './bytes.js';
 import { type CallShape, DELETE, GET, KEY_OPERATION } from './call-shapes.js';
 import { invalid, LsmError } from './errors.js';
 import { boundOf } from './key-range.js';
@@ -24,10 +25,23 @@ const checkObject = (options: unknown, { title, names, advice, code }: CallShape
 export const checkRange = (range: KeyBounds, call: CallShape): void => {
   checkObject(range, call);
   checkSnapshot(range);
-  if (!('prefix' in range) || (range.prefix != null && range.prefix.length !== 0)) return;
+  if (!('prefix' in range)) return;
+  if (range.prefix != null && range.prefix.length !== 0) {
+    checkBoundsIn(boundOf(range.prefix), range);
+    return;
+  }
   // A detached prefix has a message of its own.
   if (range.prefix != null) boundOf(range.prefix);
   throw invalid(`Nothing was read or written: the prefix of ${call.title} is empty or undefined. For none, omit it`);
+};
+
+/** A bound that is meant to follow the prefix, as in `{ prefix: 'user:', gt: '2' }`, would select all or none of its keys. */
+const checkBoundsIn = (prefix: Uint8Array, range: KeyBounds): void => {
+  for (const name of BOUNDS) {
+    const bound = range[name];
+    if (bound?.length && compareKeys(boundOf(bound).subarray(0, prefix.length), prefix) !== 0)
+      throw invalid(`Nothing was read or written: ${name} does not start with the prefix. A bound is a whole key`);
+  }
 };
 
 export const checkSnapshot = (options: object): void => {

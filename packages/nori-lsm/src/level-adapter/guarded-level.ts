@@ -22,8 +22,9 @@ type Guarded = Record<
   Method
 >;
 
+/** A promise, a `Map` or an array has no options, so it would select everything. */
 const isObject = (options: unknown): options is Readonly<Record<string, unknown>> =>
-  typeof options === 'object' && options !== null && !Array.isArray(options);
+  Object.prototype.toString.call(options) === '[object Object]';
 
 const isLimit = (limit: unknown): boolean =>
   limit === Number.POSITIVE_INFINITY || (Number.isInteger(limit) && (limit as number) >= -1);
@@ -45,6 +46,8 @@ export const checkClear = (options: unknown = {}, extra?: unknown): void => {
 export const guardLimit = (open: (options: never) => unknown) =>
   function (this: unknown, ...call: unknown[]): unknown {
     const [options] = call;
+    if (options != null && !isObject(options))
+      throw levelErrorOf(invalid('Nothing was read: the range must be an object'));
     if (isObject(options) && options.limit != null && !isLimit(options.limit))
       throw levelErrorOf(invalid('Nothing was read: the limit must be an integer'));
     return open.apply(this, call as [never]);

@@ -323,7 +323,8 @@ const randomRange = (run: Run, rng: Rng): RangeOptions => {
   if (rng.chance(0.3)) options.lte = rng.pick(run.keys);
   if (rng.chance(0.15)) options.lt = rng.pick(run.keys);
   const prefix = rng.chance(0.2) ? rng.pick(run.keys).slice(0, rng.int(4)) : [];
-  if (prefix.length > 0) options.prefix = prefix;
+  const isInside = (bound) => !bound?.length || prefix.every((byte, at) => bound[at] === byte);
+  if (prefix.length > 0 && [options.gte, options.gt, options.lte, options.lt].every(isInside)) options.prefix = prefix;
   return options;
 };
 

@@ -179,7 +179,8 @@ export const checkMergedCursor = async (run: Run): Promise<void> => {
 export const checkKeys = async (run: Run): Promise<void> => {
   const { rng } = run;
   const bounds = drawBounds(run, () => run.key());
-  const prefix = rng.chance(0.4) ? run.key().slice(0, 2 * rng.int(5)) : undefined;
+  const drawn = rng.chance(0.4) ? run.key().slice(0, 2 * rng.int(5)) : undefined;
+  const prefix = Object.values(bounds).every((bound) => !bound || bound.startsWith(drawn)) ? drawn : undefined;
   const { snapshot, model } = drawView(run);
   const options = { reverse: rng.chance(0.5), limit: rng.pick([undefined, undefined, 1, 50]) };
   const expected = rowsOf(model, [''], bounds, options.reverse, run.clock.nowMs)

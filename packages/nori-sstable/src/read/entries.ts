@@ -32,19 +32,26 @@ export function entriesOf(cursor: TableCursor, range: EntryRange): Entries<Bytes
   const [prefix, gte, gt, lte, lt] = [range.prefix, range.gte, range.gt, range.lte, range.lt].map((key) =>
     key === undefined ? undefined : new Uint8Array(toBytes('key', key)),
   );
+  for (const bound of [gte, gt, lte, lt]) {
+    if (prefix && bound?.length && compareKeys(bound.subarray(0, prefix.length), prefix) !== 0)
+      refuse('A bound does not start with the prefix. Pass a whole key');
+  }
   const lower = sorted([prefix, gte, gt && afterKey(gt)]).at(-1) ?? new Uint8Array(0);
   const upper = sorted([prefix && afterPrefix(prefix), lt, lte && afterKey(lte)])[0];
   const entries = range.reverse ? descending(cursor, lower, upper) : ascending(cursor, lower, upper);
   return range.as === 'text' ? decoded(entries) : entries;
 }
 
+function refuse(message: string): never {
+  throw new SSTableError('SSTABLE_INVALID_OPTION', message);
+}
+
 /** An ignored bound would return the wrong keys. */
 function checkRange(range: EntryRange): void {
-  const refuse = (message: string): never => {
-    throw new SSTableError('SSTABLE_INVALID_OPTION', message);
-  };
   checkOptions('entries', range, NAMES);
   if ('prefix' in range && !range.prefix?.length) refuse('The prefix is empty or undefined. To read all keys, omit it');
+  const unset = (['gte', 'gt', 'lte', 'lt'] as const).find((name) => name in range && range[name] === undefined);
+  if (unset && !('prefix' in range)) refuse(`${unset} is undefined. Add a prefix, or omit it`);
   if (![undefined, 'bytes', 'text'].includes(range.as)) refuse("as must be 'bytes' or 'text'");
 }
 

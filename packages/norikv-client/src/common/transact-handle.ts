@@ -46,8 +46,10 @@ export class TransactHandle extends ViewReader {
     return (this.#run.incrementResult ??= new IncrementResult(this.#run)).value;
   }
 
-  touch(key: Bytes, options: object, extra?: never): void {
+  /** The commit fails unless the key exists. So code that tests the result, as it would the client's, gets true. */
+  touch(key: Bytes, options: object, extra?: never): true {
     this.#write({ type: 'touch', key }, options, TX_TOUCH, extra);
+    return true;
   }
 
   check(...checks: TxnCheck[]): void {
@@ -77,13 +79,18 @@ export class TransactHandle extends ViewReader {
   protected source(range: ScanRange): ScanSource {
     const run = this.#run;
     let pages: ScanSource['page'] | undefined;
+    const markUsed = run.expectUse();
     return {
       // A page that the function never reaches could still cause a conflict.
       isOnDemand: true,
       // A count that the function has not awaited may still need its later pages.
-      page: (token, limit) => run.track((pages ??= run.scan(range))(token, limit)),
+      page: (token, limit) => {
+        markUsed();
+        return run.track((pages ??= run.scan(range))(token, limit));
+      },
       onEntry: () => run.checkUsable(),
-      stop: ignore,
+      // A scan with a limit of 0 ends without a page.
+      stop: markUsed,
       stopWith: () => ignore,
     };
   }

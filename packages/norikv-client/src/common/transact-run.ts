@@ -159,6 +159,15 @@ export class TransactRun {
     return watched;
   }
 
+  /** For a scan, which must be iterated before the run may write. Returns the function that notes its use. */
+  expectUse(): () => void {
+    const usage = { isUsed: false, isHandled: false };
+    this.#usages.push(usage);
+    return () => {
+      usage.isUsed = true;
+    };
+  }
+
   /** The error of a read whose failure the function cannot have seen, or that it has not awaited before a write. */
   get ignoredError(): NoriError | undefined {
     const refusal = this.#refused.find(({ usage }) => !usage.isHandled)?.error;

@@ -471,6 +471,19 @@ describe('transact', () => {
     expect(sent()).toEqual([]);
   });
 
+  test('a run that writes must have iterated each of its scans, and may test the result of a touch', async () => {
+    const { db, commits } = start();
+    const unread = async (tx) => {
+      if (!tx.scan({ prefix: 'a' }).length) tx.delete('b');
+    };
+    await expect(db.transact(unread)).rejects.toThrow('never awaited');
+    await db.transact(async (tx) => {
+      for await (const _ of tx.scan({ prefix: 'a', limit: 0 })) tx.delete('b');
+      if (!(await tx.touch('a', { ttlMs: 1000 }))) tx.put('a', 'fresh');
+    });
+    expect(commits()).toMatchObject([{ writes: [{ kind: 'touch' }] }]);
+  });
+
   test('a run that writes must have awaited each of its reads', async () => {
     const { db, commits } = start();
     const work = async (tx) => {

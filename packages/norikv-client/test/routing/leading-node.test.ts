@@ -1,7 +1,7 @@
 // Requests over several shards go to the node that needs the fewest calls to other nodes for them.
 import { loadKeyHasher } from 'norikv-protocol';
 import { expect, test } from 'vitest';
-import { connect, failure, startNode, until } from '../support/harness.js';
+import { connect, startNode, until } from '../support/harness.js';
 
 const cluster = async (nodeIds: string[], leaderOf: (shard: number) => number) => {
   const nodes = await Promise.all(nodeIds.map(() => startNode()));
@@ -42,7 +42,8 @@ test('a transaction goes to the leader of its highest shard, wherever it names t
     { checks, reads: [high] },
     { checks, writes: [{ type: 'delete', key: high }] },
   ]) {
-    // These nodes have no transactions, so the error names the one that the client has chosen.
-    expect((await failure(client.txn(txn))).message).toContain(nodes[1]!.address);
+    // These nodes refuse a transaction with writes.
+    await client.txn(txn).catch(() => {});
   }
+  expect(nodes.map(({ rows }) => rows.length)).toEqual([0, 3]);
 });

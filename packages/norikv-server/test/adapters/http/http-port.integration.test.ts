@@ -213,6 +213,7 @@ describe('keys over HTTP', () => {
     ['GET', '/kv/a?max_staleness_ms=soon', /max_staleness_ms is 'soon': must be an integer/],
     ['GET', '/kv/a%4', /two hex digits/],
     ['GET', '/kv/%zz', /two hex digits/],
+    ['DELETE', '/kv/a&if_version=1.2', /Begin the query with/],
     [
       'GET',
       '/kv/a?consistency=stale_ok&max_staleness_ms=0',

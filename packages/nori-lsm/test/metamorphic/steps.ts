@@ -63,7 +63,7 @@ export const STEPS: Readonly<Record<string, { readonly weight: number; readonly 
     weight: 1.5,
     run: async (run, rng) => {
       const { reverse: _, ...bounds } = randomRange(run, rng);
-      const range = { gte: run.keys[0]!, ...bounds };
+      const range = bounds.prefix ? bounds : { gte: run.keys[0]!, ...bounds };
       const durability = rng.pick(run.durabilities);
       const deleted = run.keys.flatMap((key, slot) => (isInRange(key, range) ? [slot] : []));
       const after = rng.chance(0.3) ? [randomWrite(run, rng, 0.2)] : [];

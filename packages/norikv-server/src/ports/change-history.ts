@@ -7,6 +7,7 @@ import type { LogPin } from './log-history.js';
 
 /** An applied entry. Raft's own entries, and those without effect, have no changes. */
 export interface EntryChanges extends TimedPosition {
+  /** They include the copies in its decisions, which are those of other entries. */
   readonly changes: readonly Change[];
   /** The size of the entry, as a measure of the work to read it. */
   readonly bytes: number;
@@ -34,9 +35,16 @@ export interface ChangeHistory {
    * @param withExpiries the group must also have expiry events from there on. The position then covers the keys that
    *   were due at the call, unless {@link ChangeHistory.areExpiriesLate}
    * @param ranges transactions on other keys are not waited for. Default, or if empty: all keys
+   * @param withCopies the group's decisions must also have their participants' changes from there on
    * @throws NodeError such as `NOT_LEADER`
    */
-  barrier(group: GroupId, deadlineMs: number, withExpiries?: boolean, ranges?: KeyRanges): Promise<TimedPosition>;
+  barrier(
+    group: GroupId,
+    deadlineMs: number,
+    withExpiries?: boolean,
+    ranges?: KeyRanges,
+    withCopies?: boolean,
+  ): Promise<TimedPosition>;
   /** The index of the entry after which the group has expiry events. Undefined: the replica has applied none such. */
   expiriesSince(group: GroupId): number | undefined;
   /**

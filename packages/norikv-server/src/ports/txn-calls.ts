@@ -38,6 +38,8 @@ export type Decision = 'running' | 'commit' | 'abort';
 export interface Decisions {
   /** One for each inquiry. */
   readonly decisions: readonly Decision[];
+  /** For each inquiry: the index of its attempt's decision, if that has committed and has the participants' changes. */
+  readonly decisionIndexes: readonly (number | undefined)[];
   /** The home's term. No attempt of an earlier one can commit any more. */
   readonly term: number;
 }

@@ -11,6 +11,7 @@ import { FencedLock } from './workload/fenced-lock.js';
 import { runRound } from './workload/round.js';
 import { Transfers } from './workload/transfers.js';
 import { WatchedKeys } from './workload/watched-keys.js';
+import { WatchedTotal } from './workload/watched-total.js';
 import { WholeTransactions } from './workload/whole-transactions.js';
 
 const SOAK_MINUTES = Number(process.env.NORI_SOAK_MINUTES ?? 0);
@@ -93,7 +94,7 @@ const recordedRound = async (
   const rng = new Rng(seed);
   const load = new Load(one, rng.fork(), name);
   const before = await one.replicas(1);
-  const kinds = [Transfers, WatchedKeys, FencedLock, ...(hasOneGroup ? [WholeTransactions] : [])];
+  const kinds = [Transfers, WatchedKeys, FencedLock, ...(hasOneGroup ? [WholeTransactions] : [WatchedTotal])];
   const parts = [load, ...kinds.map((Kind) => new Kind(one, rng.fork(), name))];
   const log = (what: string): void => {
     events.push(`${Math.round(performance.now() - startMs)} ms: ${what}`);

@@ -150,7 +150,7 @@ describe('values', () => {
       blockCacheBytes: 2 * 1024 * 1024,
       logSegmentBytes: 128 * 1024 * 1024,
       historyBytes: 256 * 1024 * 1024,
-      maxSnapshotsPerUser: 256,
+      maxSnapshotsPerUser: 4096,
       maxPinnedBytes: 4096 * 1024 * 1024,
       snapshotBytesPerSecond: 32 * 1024 * 1024,
       scrubBytesPerSecond: 4 * 1024 * 1024,

@@ -17,6 +17,7 @@ import { KvService } from '../../src/core/service/kv-service.js';
 import type { Store } from '../../src/core/store/store.js';
 import { TxnViews } from '../../src/core/transact/txn-views.js';
 import { CrossGroupTxns } from '../../src/core/txn/cross-group-txns.js';
+import { FEATURE_LEVEL } from '../../src/domain/cluster/features.js';
 import { evenRanges, type GroupId, SHARD_COUNT } from '../../src/domain/cluster/groups.js';
 import type { Version } from '../../src/domain/kv/version.js';
 import type { NodeError } from '../../src/domain/node-error.js';
@@ -175,7 +176,7 @@ const serviceOf = async (store: Store, clock: StoreEnvironment['clock'], groupCo
   const service = new KvService({ clock, status: unused, cluster: unused });
   const forwarder = new RequestForwarder(service, clock, noopMeter);
   const alone = { peers: ALONE, leaders: locatorOf(ALONE, store.log, clock), remote: unused };
-  const txns = new CrossGroupTxns({ store, clock, meter: noopMeter, ...alone });
+  const txns = new CrossGroupTxns({ store, clock, meter: noopMeter, featureLevel: () => FEATURE_LEVEL, ...alone });
   const transactionViews = new TxnViews({
     store,
     clock,

@@ -30,6 +30,20 @@ interface AppliedGroup {
   readonly model: GroupModel;
 }
 
+/** A participant's part of a committed transaction that writes in several groups. */
+export interface SpreadPart {
+  readonly attempt: string;
+  readonly group: GroupId;
+  readonly prepareIndex: number;
+  readonly home: GroupId;
+  readonly decisionIndex: number;
+  /** Infinity until it is resolved. */
+  resolveIndex: number;
+  /** Whether the decision has copies. The changes here are those of the prepare. */
+  readonly isCopied: boolean;
+  readonly changes: readonly TextChange[];
+}
+
 export interface AppliedLogObserver {
   /** The first replica has applied an entry. @throws Error for a violation */
   onEntry(entry: ObservedEntry, changes: readonly TextChange[], model: GroupModel): void;
@@ -136,6 +150,7 @@ const tap = (storage: ApplyStorage, entry: EntryPosition, staged: TextChange[]):
 export class AppliedLog {
   /** After a split: the log of the only group, which must get no further entry. */
   beforeSplit: AppliedLog | undefined;
+  readonly spreadParts: SpreadPart[] = [];
   #hasEnded = false;
   readonly #observer: AppliedLogObserver;
   readonly #clock: Clock;
@@ -194,10 +209,22 @@ export class AppliedLog {
   /** Call it before {@link AppliedLog.add}. */
   addRequests(entry: EntryPosition, commands: readonly Command[], results: readonly ApplyResult[]): void {
     if (this.#group(entry.group).entries.has(entry.index)) return;
-    for (const [at, { step }] of commands.entries()) {
+    for (const [at, { step, txn }] of commands.entries()) {
       if (step?.kind === 'decide' && verdictOf(results[at]!)?.ok) {
         this.#decisions.set(nameOf(step.attempt), entry);
         for (const { index } of step.votes) this.#decidedParts.add(`${nameOf(step.attempt)} ${index}`);
+        const writers = step.votes.filter(({ verdict }) => verdict.ok && verdict.writes.length > 0);
+        const groups = new Set([
+          ...writers.map(({ group }) => group),
+          ...(txn!.writes.length > 0 ? [entry.group] : []),
+        ]);
+        for (const { group, index } of groups.size > 1 ? writers : []) {
+          const { attempt, changes } = this.model(group).parts.get(nameOf(step.attempt))!;
+          this.spreadParts.push({
+            ...{ attempt, group, prepareIndex: index, home: entry.group, decisionIndex: entry.index },
+            ...{ resolveIndex: Number.POSITIVE_INFINITY, isCopied: step.changes !== undefined, changes },
+          });
+        }
       }
       this.#observer.onRequest(entry.group, step, results[at]!);
     }
@@ -222,8 +249,10 @@ export class AppliedLog {
         const changes = model.apply(entry);
         entries.set(index, { staged, changes, atMs: this.#clock.monotonic() });
         for (const [{ attempt, writes }, commits] of model.resolved) {
-          if (commits)
-            this.#commits.push({ attempt, group, index, changes: changes.filter(({ key }) => writes.has(key)) });
+          if (!commits) continue;
+          this.#commits.push({ attempt, group, index, changes: changes.filter(({ key }) => writes.has(key)) });
+          const part = this.spreadParts.findLast((each) => each.attempt === attempt && each.group === group);
+          if (part !== undefined) part.resolveIndex = index;
         }
         this.#observer.onEntry(entry, changes, model);
       } else if (!isDeepStrictEqual(known, staged)) {
@@ -255,7 +284,9 @@ export class AppliedLog {
 
   /** The changes of an entry, and those of the parts that it has prepared. */
   changesOfVersion(group: GroupId, index: number): TextChange[] {
-    const resolved = this.#commits.flatMap((commit) => (commit.group === group ? commit.changes : []));
+    const resolved = [...this.#commits, ...this.spreadParts].flatMap((commit) =>
+      commit.group === group ? commit.changes : [],
+    );
     return [
       ...this.changes(group, index - 1, index).flat(),
       ...resolved.filter(({ version }) => version.index === index),

@@ -123,7 +123,16 @@ const REQUIRED = {
   txnRecovery: { common: ['restored total checked'], rare: [] },
   crossMixed: {
     common: ['part committed', 'part aborted', 'contention checked', 'change checked'],
-    rare: ['request met a lock', 'expired while locked', 'lock shared', 'scan in a history', 'part prepared again'],
+    rare: [
+      ...([
+        'request met a lock',
+        'expired while locked',
+        'lock shared',
+        'scan in a history',
+        'part prepared again',
+      ] as const),
+      ...(['part delivered at its decision', 'watched total checked', 'initial state continued'] as const),
+    ],
   },
   crossSteps: {
     common: ['part committed'],

@@ -15,6 +15,7 @@ import { DIRECTED_TOPOLOGY_MUTANTS } from './topology-mutants.js';
 import { TWO_PHASE_COMMIT_MUTANTS } from './two-phase-commit-mutants.js';
 import { TXN_VIEW_MUTANTS } from './txn-view-mutants.js';
 import { UNDO_MUTANTS } from './undo-mutants.js';
+import { WHOLE_TRANSACTION_MUTANTS } from './whole-transaction-mutants.js';
 
 const leaseReads = testsOf('wiring/lease-reads.integration');
 const raftLeases = testsOf('../../nori-raft/test/core/leases');
@@ -372,4 +373,5 @@ export const DIRECTED_MUTANTS: readonly DirectedMutant[] = [
   ...SUCCESSION_MUTANTS,
   ...EMPTYING_MUTANTS,
   ...UNDO_MUTANTS,
+  ...WHOLE_TRANSACTION_MUTANTS,
 ];

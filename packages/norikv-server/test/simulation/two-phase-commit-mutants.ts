@@ -260,7 +260,7 @@ export const TWO_PHASE_COMMIT_MUTANTS: readonly DirectedMutant[] = [
     'A replica loads its applied state without parts and records.',
     patch(
       'core/state-machine/group-state-machine',
-      'machine.txns = TxnTable.decode(from, format === FORMAT_WITH_SHARED_LOCKS);',
+      'machine.txns = TxnTable.decode(from, format === FORMAT_WITH_SHARED_LOCKS, logsCopies);',
       '{}',
     ),
   ),
@@ -270,7 +270,7 @@ export const TWO_PHASE_COMMIT_MUTANTS: readonly DirectedMutant[] = [
     'The consistency check ignores parts and records.',
     patch(
       'core/state-machine/group-state-machine',
-      'this.#encodeHorizon(to);\n    if (!this.txns.isEmpty) this.txns.encode(to);',
+      'this.#encodeHorizon(to);\n    if (!this.txns.isEmpty) this.txns.encode(to, this.logsCopies);',
       'this.#encodeHorizon(to);',
     ),
   ),

@@ -1,13 +1,14 @@
 // Checks the batches of one watch against what the state machines have applied.
 import { isDeepStrictEqual } from 'node:util';
 import { decodeCursor } from '../../src/core/watch/cursor.js';
-import type { GroupId } from '../../src/domain/cluster/groups.js';
+import { type GroupId, groupIndexOf } from '../../src/domain/cluster/groups.js';
 import { ONLY_GROUP } from '../../src/domain/cluster/split-state.js';
-import type { AppliedLog } from './applied-log.js';
+import type { AppliedLog, SpreadPart } from './applied-log.js';
 import { byKey, fold, type TextChange } from './group-model.js';
 import { dataGroups, groupOf, metaState, plannedNodes } from './replicas.js';
 import type { SimulatedNode } from './simulated-node.js';
 import type { Simulation } from './simulation.js';
+import { checkInvariants, SPREAD } from './txn-invariants.js';
 import { bytesOf, type Cell, versionText } from './txn-requests.js';
 import type { TextBatch, WatchRequest } from './watch-streams.js';
 
@@ -16,7 +17,27 @@ const SYNCED_LAG_MS = 3000;
 /** Sweeps may be this late before their leader reports it. */
 const SWEEP_LAG_MS = 1000;
 
-const indexesOf = (cursor: string): number[] => decodeCursor(cursor).positions.map(({ index }) => index);
+/** The indexes of a watch that merges transactions, for all groups. */
+interface Merge {
+  readonly starts: readonly number[];
+  readonly indexes: readonly number[];
+}
+
+const mergeOf = (cursor: string): Merge | undefined => {
+  const { starts, positions } = decodeCursor(cursor);
+  return starts && { starts, indexes: positions.map(({ index }) => index) };
+};
+
+/** Whether a watch at these indexes has delivered the part at its decision. */
+const isEarly = (
+  { group, prepareIndex, home, decisionIndex, isCopied }: SpreadPart,
+  merge: Merge | undefined,
+): boolean =>
+  merge !== undefined &&
+  isCopied &&
+  prepareIndex > merge.starts[groupIndexOf(group)]! &&
+  decisionIndex > merge.starts[groupIndexOf(home)]! &&
+  decisionIndex <= merge.indexes[groupIndexOf(home)]!;
 
 const termOf = (cursor: string): number => decodeCursor(cursor).positions[0]!.term;
 
@@ -36,6 +57,8 @@ const describe = (change: TextChange | undefined): string =>
  * - A starting cursor, and that of a `synced` batch, are after every change that was applied before the watch opened.
  * - At a `synced` batch, the consumer's state is the store's at the cursor. It lacks no change, and with `expiries`
  *   has no expired value, that is older than the promised lag.
+ * - A watch that merges transactions gets a part at its decision instead of its resolve, exactly once and in the order
+ *   of each key. No transaction after its starts lacks the copies for that, and the banks keep their totals.
  * - All of that holds across a split. No cursor returns to the old layout, and the split does not end one at its seal.
  */
 export class WatchOracle {
@@ -48,6 +71,7 @@ export class WatchOracle {
   readonly #openedAtMs: number;
   /** Undefined until the first cursor. */
   #indexes: readonly number[] | undefined;
+  #merge: Merge | undefined;
   /** The consumer's state. Without an initial state, it starts as the store's at the first cursor. */
   #state = new Map<string, Cell>();
   /** Until the first cursor: the newest version that the consumer has seen of each key. */
@@ -60,7 +84,8 @@ export class WatchOracle {
     this.#request = request;
     if (request.cursor !== undefined) this.#term = termOf(request.cursor);
     this.#openedAtMs = sim.clock.monotonic();
-    this.#indexes = request.cursor === undefined ? undefined : indexesOf(request.cursor);
+    this.#indexes = request.cursor === undefined ? undefined : this.#indexesOf(request.cursor);
+    if (request.cursor !== undefined) this.#merge = mergeOf(request.cursor);
     if (this.#indexes !== undefined) this.#state = this.#startingState(this.#indexes);
   }
 
@@ -78,6 +103,14 @@ export class WatchOracle {
     const ofPrefixes = prefixes.map((prefix) => sim.shared.router.groupOfPrefix(bytesOf(prefix)));
     const named = new Set([...keys.map((key) => groupOf(sim, key)), ...ofPrefixes]);
     return dataGroups(sim).filter((group) => named.has(group) || named.has(undefined));
+  }
+
+  /** Of the groups that have watched keys. */
+  #indexesOf(cursor: string): number[] {
+    const { positions, starts } = decodeCursor(cursor);
+    return (starts === undefined ? positions : this.#groups.map((group) => positions[groupIndexOf(group)]!)).map(
+      ({ index }) => index,
+    );
   }
 
   #groupOf(key: string): GroupId {
@@ -107,14 +140,19 @@ export class WatchOracle {
   check({ changes, cursor, synced, reset, madeAtMs = 0 }: TextBatch): void {
     const foreign = changes.find((change) => !this.#wants(change));
     if (foreign !== undefined) this.#fail(`received ${describe(foreign)}, which it does not watch`);
-    const indexes = cursor === undefined ? undefined : indexesOf(cursor);
     const isFirst = this.#indexes === undefined;
     const log = this.#log;
     if (cursor !== undefined) this.#term = termOf(cursor);
+    const indexes = cursor === undefined ? undefined : this.#indexesOf(cursor);
+    const before = this.#merge;
+    if (cursor !== undefined) this.#merge = mergeOf(cursor);
+    if (before !== undefined && !isDeepStrictEqual(before.starts, this.#merge?.starts))
+      this.#fail('changes its starts');
     if (this.#indexes !== undefined) {
       if (this.#log !== log) this.#crossSplit(log);
       if (indexes === undefined || reset) this.#fail('starts over although it has a cursor');
-      this.#checkChanges(changes, this.#indexes, indexes);
+      if (this.#merge === undefined) this.#checkChanges(changes, this.#indexes, indexes);
+      else this.#checkMerged(changes, this.#indexes, indexes, before);
       for (const change of changes) fold(this.#state, change);
     } else if (this.#request.initial) this.#foldInitial(changes, reset);
     else if (changes.length > 0) this.#fail(`received ${describe(changes[0])} before its starting cursor`);
@@ -128,6 +166,7 @@ export class WatchOracle {
       this.#fail('runs from a position before the activation of expiry events');
     }
     this.#indexes = indexes;
+    if (this.#merge !== undefined) this.#checkWhole(this.#merge);
     if (!synced && !isFirst) return;
     this.#checkState(indexes);
     if (isFirst && this.#request.initial) this.#sim.count('initial state checked');
@@ -176,6 +215,65 @@ export class WatchOracle {
     }
   }
 
+  /** Each key must get exactly its changes between the positions, with the early parts in place of their resolves. */
+  #checkMerged(
+    changes: readonly TextChange[],
+    from: readonly number[],
+    to: readonly number[],
+    before: Merge | undefined,
+  ): void {
+    const early = this.#log.spreadParts.filter((part) => isEarly(part, this.#merge));
+    const expected = this.#groups.flatMap((group, at) => {
+      if (to[at]! < from[at]!) this.#fail(`goes back from entry ${from[at]} to ${to[at]} of group ${group}`);
+      const own = early.filter((part) => part.group === group);
+      const added = own.filter((part) => !isEarly(part, before));
+      this.#sim.count('part delivered at its decision', added.filter((part) => part.changes.some(this.#wants)).length);
+      const ofEntries = this.#log.changes(group, from[at]!, to[at]!).flatMap((entry, i) => {
+        const index = from[at]! + 1 + i;
+        const skipped = own.flatMap((part) => (part.resolveIndex === index ? part.changes.map(({ key }) => key) : []));
+        const prepared = added.flatMap((part) => (part.prepareIndex === index ? part.changes : []));
+        return [...entry.filter(({ key }) => !skipped.includes(key)), ...prepared];
+      });
+      return [...added.flatMap((part) => (part.prepareIndex <= from[at]! ? part.changes : [])), ...ofEntries];
+    });
+    const inKeyOrder = (all: readonly TextChange[]): TextChange[] =>
+      all.toSorted((one, other) => (one.key === other.key ? 0 : byKey(one, other)));
+    const [wanted, received] = [inKeyOrder(expected.filter(this.#wants)), inKeyOrder(changes)];
+    for (let i = 0; i < Math.max(wanted.length, received.length); i++) {
+      if (isDeepStrictEqual(received[i], wanted[i])) continue;
+      this.#fail(
+        `received ${describe(received[i])} instead of ${describe(wanted[i])} between the entries ${from} and ${to}`,
+      );
+    }
+    this.#sim.count('expiry checked', wanted.filter(({ kind }) => kind === 'expire').length);
+  }
+
+  /** The order of the entries, and what follows from it for a watch that has loaded its own initial state. */
+  #checkWhole({ starts, indexes }: Merge): void {
+    // During an upgrade, an SDK may have begun the watch without the merge.
+    const isFresh = this.#request.cursor === undefined && this.#sim.profile.upgrades === undefined;
+    for (const { attempt, group, prepareIndex, home, decisionIndex, resolveIndex, isCopied, changes } of this.#log
+      .spreadParts) {
+      if (!changes.some(this.#wants)) continue;
+      const [own, atHome] = [groupIndexOf(group), groupIndexOf(home)];
+      const isDecided = decisionIndex <= indexes[atHome]!;
+      const isLater = decisionIndex > starts[atHome]!;
+      if (isFresh && isDecided && isLater && !isCopied)
+        this.#fail(`has passed the decision of ${attempt}, which lacks copies`);
+      if (!isCopied) continue;
+      if (isDecided && isLater && prepareIndex > indexes[own]!)
+        this.#fail(`has passed the decision of ${attempt} before a prepare`);
+      const isResolved = resolveIndex > starts[own]! && resolveIndex <= indexes[own]!;
+      if (isResolved && !isDecided) this.#fail(`has passed a resolve of ${attempt} before its decision`);
+    }
+    if (!isFresh || !this.#request.initial) return;
+    const [banks, rosters] = [SPREAD.banks, SPREAD.rosters].map((sets) =>
+      sets.filter((keys) => keys.every(this.#matches)),
+    );
+    checkInvariants(`The watch of ${this.#name}`, (key) => this.#state.get(key)?.value, { banks, rosters });
+    this.#sim.count('watched total checked', banks.length);
+  }
+
   #foldInitial(changes: readonly TextChange[], reset: boolean): void {
     if (reset) for (const map of [this.#state, this.#newest]) map.clear();
     for (const change of changes) {
@@ -193,7 +291,12 @@ export class WatchOracle {
 
   #storedAt(indexes: readonly number[]): Map<string, Cell> {
     const cells = this.#groups.flatMap((group, at) => [...this.#log.stateAt(group, indexes[at]!)]);
-    return new Map(cells.filter(([key]) => this.#matches(key)));
+    const state = new Map(cells);
+    for (const part of this.#log.spreadParts) {
+      if (!isEarly(part, this.#merge) || part.resolveIndex <= this.#merge!.indexes[groupIndexOf(part.group)]!) continue;
+      for (const change of part.changes) fold(state, change);
+    }
+    return new Map([...state].filter(([key]) => this.#matches(key)));
   }
 
   /** Leaves out the values that have expired without an event. */
@@ -231,13 +334,15 @@ export class WatchOracle {
       }
       this.#term = boundary.start.term;
       this.#indexes = this.#groups.map(() => boundary.start.index);
+      const starts = dataGroups(this.#sim).map(() => boundary.start.index);
+      if (this.#groups.length > 1) this.#merge = { starts, indexes: starts };
     }
     if (this.#indexes?.some((index, at) => this.#precedesActivation(index, at))) {
       this.#sim.count('cursor before the activation');
       return;
     }
-    const isShort = this.#groups.some((group, at) => {
-      const index = this.#indexes?.[at];
+    const isShort = (this.#merge === undefined ? this.#groups : dataGroups(this.#sim)).some((group, at) => {
+      const index = (this.#merge?.indexes ?? this.#indexes)?.[at];
       if (index === undefined) return false;
       const lacks = (node: SimulatedNode): boolean =>
         node.parts?.opened.history.termAt(group, index) === undefined ||

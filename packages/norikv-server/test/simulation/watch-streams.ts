@@ -11,6 +11,8 @@ export interface WatchRequest {
   readonly prefixes: readonly string[];
   readonly initial: boolean;
   readonly expiries: boolean;
+  /** Only a plain watch uses it. Its cursors then have the format of 0.7.0. */
+  readonly partial: boolean;
   readonly cursor: string | undefined;
   readonly progressIntervalMs: number;
 }
@@ -18,6 +20,7 @@ export interface WatchRequest {
 export interface TextBatch {
   readonly changes: readonly TextChange[];
   readonly cursor: string | undefined;
+  readonly resume?: string | undefined;
   readonly synced: boolean;
   readonly reset: boolean;
   /** When the node made it, on the monotonic clock. Unknown behind an SDK. */
@@ -39,18 +42,19 @@ interface Batch extends Omit<TextBatch, 'changes'> {
   })[];
 }
 
-const textBatchOf = ({ changes, cursor, synced, reset }: Batch): TextBatch => ({
+const textBatchOf = ({ changes, cursor, resume, synced, reset }: Batch): TextBatch => ({
   changes: changes.map(({ kind, key, value, version: { term, index }, expiresAtMs = 0 }) => ({
     ...{ kind, key: textOf(key), value: value === undefined ? '' : textOf(value) },
     ...{ version: { term, index }, expiresAtMs },
   })),
   cursor: cursor || undefined,
+  resume,
   synced,
   reset,
 });
 
 /** Reconnects by itself. */
-export const sdkWatch = (client: NoriClient, { keys, prefixes, ...request }: WatchRequest): WatchStream => {
+export const sdkWatch = (client: NoriClient, { keys, prefixes, partial: _, ...request }: WatchRequest): WatchStream => {
   const abort = new AbortController();
   const ranges = prefixes.includes('')
     ? {}

@@ -1,5 +1,6 @@
 // A consumer of a watch that is slow at times, is killed, and resumes from a saved cursor on any node.
 import type { Rng } from 'nori-testkit';
+import { decodeCursor } from '../../src/core/watch/cursor.js';
 import type { AppliedLog } from './applied-log.js';
 import type { Caller } from './caller.js';
 import { LEASE_PREFIX } from './expiries.js';
@@ -22,7 +23,10 @@ type Source = Pick<Caller, 'name' | 'watch'>;
 
 interface OpenWatch {
   readonly stream: WatchStream;
+  readonly request: WatchRequest;
   readonly oracle: WatchOracle;
+  /** Continues the initial state. */
+  resume: string | undefined;
   pending: Promise<TextBatch> | undefined;
   isSynced: boolean;
 }
@@ -131,10 +135,33 @@ export class Watcher {
   #connect(): OpenWatch {
     const progressIntervalMs = this.#rng.pick([200, 1000]);
     const expiries = this.#wantsExpiries && this.#sim.transactions!.expiries.areInUse;
-    const request = { ...this.#ranges, expiries, initial: this.#initial, cursor: this.#cursor, progressIntervalMs };
+    const isMerged = this.#cursor !== undefined && decodeCursor(this.#cursor).starts !== undefined;
+    const partial = !isMerged && this.#rng.chance(0.25);
+    const request = {
+      ...this.#ranges,
+      expiries,
+      partial,
+      initial: this.#initial,
+      cursor: this.#cursor,
+      progressIntervalMs,
+    };
     const oracle = new WatchOracle(this.#sim, this.#log, this.#caller.name, request);
     if (request.cursor !== undefined) this.#sim.count('watch resumed');
-    return { stream: this.#caller.watch(request), oracle, pending: undefined, isSynced: false };
+    return {
+      stream: this.#caller.watch(request),
+      request,
+      oracle,
+      resume: undefined,
+      pending: undefined,
+      isSynced: false,
+    };
+  }
+
+  /** Connects again, to any node, and keeps what the initial state has delivered. */
+  #continueLoad(open: OpenWatch): void {
+    this.close();
+    this.#sim.count('initial state continued');
+    this.#open = { ...open, stream: this.#caller.watch({ ...open.request, cursor: open.resume }), pending: undefined };
   }
 
   async #receive(isHealed: boolean): Promise<void> {
@@ -152,6 +179,12 @@ export class Watcher {
     open.oracle.check(batch);
     open.isSynced = batch.synced;
     this.#sim.count('change checked', batch.changes.length);
+    if (batch.reset || batch.cursor !== undefined) open.resume = undefined;
+    // Only a node of 0.7.0 could not continue.
+    if (batch.resume !== undefined && this.#sim.profile.upgrades === undefined) {
+      open.resume = batch.resume;
+      if (batch.madeAtMs !== undefined && this.#rng.chance(0.3)) this.#continueLoad(open);
+    }
     if (batch.cursor === undefined) return;
     this.#cursor = batch.cursor;
     this.#cursors.push(batch.cursor);

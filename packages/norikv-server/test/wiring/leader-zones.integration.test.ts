@@ -1,5 +1,6 @@
 // The zones of `norikv leaders`, on real nodes in virtual time.
 import { expect, test } from 'vitest';
+import { FEATURE_LEVEL } from '../../src/domain/cluster/features.js';
 import { KEYS, TopologyCluster } from './topology-cluster.js';
 
 const zonesOf = (cluster) => [...new Set(cluster.leaders.map((id) => id && cluster.state.zoneOf(id)))].sort().join();
@@ -94,7 +95,7 @@ test('health says that groups have no replica in the zone, and mistakes are refu
   await cluster.change({ leaderZones: ['a'] });
   await cluster.run(15_000);
   expect(cluster.problems).toMatch(/LEADER_ZONE_UNMET 2 Raft groups .* no replica there/);
-  expect([cluster.layout, cluster.state.level]).toEqual([layout, 14]);
+  expect([cluster.layout, cluster.state.level]).toEqual([layout, FEATURE_LEVEL]);
   await cluster.change({ leaderZones: [] });
   await cluster.run(3000);
   expect(cluster.problems).not.toContain('LEADER_ZONE_UNMET');

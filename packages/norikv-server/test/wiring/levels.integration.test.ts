@@ -44,9 +44,9 @@ test('an initial member that dies before it registers blocks nothing, and is not
   await cluster.until(() => isReady(node('n1')) && isReady(node('n2')));
   await cluster.put('n1', KEYS);
   expect(stateOf('n1').nodes.get('n3')!.incarnation).toBe('');
-  expect([stateOf('n1').level, stateOf('n1').awaitsFirstStart('n3')]).toEqual([FEATURE_LEVEL, false]);
+  expect([stateOf('n1').level, stateOf('n1').awaitsFirstStart('n3')]).toEqual([BASE_LEVEL, false]);
   cluster.start('n3', { disk });
-  await cluster.until(() => isReady(node('n3')));
+  await cluster.until(() => isReady(node('n3')) && stateOf('n1').level === FEATURE_LEVEL);
   expect(await cluster.keys('n3')).toEqual(KEYS);
 });
 

@@ -6,6 +6,7 @@ import { parentOf } from 'nori-io';
 import { MemoryFileSystem } from 'nori-io/memory';
 import { expect, onTestFinished, test } from 'vitest';
 import { replaceFile } from '../../src/adapters/storage/atomic-file.js';
+import { FEATURE_LEVEL } from '../../src/domain/cluster/features.js';
 import { filesBelow } from '../encryption-keys.js';
 import { KEYS, TopologyCluster } from './topology-cluster.js';
 import { isReady } from './virtual-cluster.js';
@@ -52,6 +53,6 @@ test.each([...new Set(names)].filter(isSet))(
     await cluster.until(() => Object.values(cluster.nodes).every(isReady));
     expect(await cluster.untilSettled()).toMatchObject({ replicationFactor: 3, leaderZones: ['c', 'b'] });
     await cluster.until(() => cluster.leaders.every((id) => id === 'n5'));
-    expect([cluster.state.level, await cluster.keys('n1')]).toEqual([14, KEYS.toSorted()]);
+    expect([cluster.state.level, await cluster.keys('n1')]).toEqual([FEATURE_LEVEL, KEYS.toSorted()]);
   },
 );

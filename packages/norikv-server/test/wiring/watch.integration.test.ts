@@ -57,7 +57,14 @@ describe('on a healthy cluster', () => {
     const all = await Promise.all([watch('n1', { prefixes: ['a:', 'a:1'], keys: ['a:2', 'k'] })]);
     for (const id of ['n2', 'n3']) all.push(await watch(id, { prefixes: ['a:'], keys: ['k'] }));
     expect(all[0]!.batches).toEqual([
-      { changes: [], cursor: expect.stringMatching(/^[\w-]+$/), synced: true, reset: false, unreachableGroups: 0 },
+      {
+        changes: [],
+        cursor: expect.stringMatching(/^[\w-]+$/),
+        synced: true,
+        reset: false,
+        unreachableGroups: 0,
+        whole: true,
+      },
     ]);
     const keys = [...numbered('a:', 20), 'k'];
     await write(cluster, 'n1', ...[...keys, 'a', 'k1'].map((key) => put(key, 'v')));
@@ -279,11 +286,13 @@ describe('under faults', () => {
     const liveKey = keys.find((key) => peers.membersOf(groupOf(key)).filter((id) => down.includes(id)).length < 2)!;
     const nodeId = others(...down)[0]!;
     const watcher = await watch(nodeId, { keys: [lostKey, liveKey] });
+    const partial = await watch(nodeId, { keys: [lostKey, liveKey], partial: true });
     for (const id of down) cluster.partition(id, others(id));
     await cluster.clock.advanceAsync(6_000);
     await write(cluster, nodeId, put(liveKey));
     await received(watcher, 1);
-    expect(watcher.last).toMatchObject({ synced: false, unreachableGroups: 1 });
+    await received(partial, 1);
+    expect([watcher.last.synced, partial.last.synced, partial.last.unreachableGroups]).toEqual([false, false, 1]);
     expect((await watch(nodeId, { keys: [lostKey] })).error?.message).toMatch(/found no leader of Raft group/);
     cluster.wires.release();
     await cluster.until(() => watcher.isSynced);

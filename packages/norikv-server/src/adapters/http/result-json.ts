@@ -89,7 +89,7 @@ export const rejectedJson = (txn: Txn, rejection: Rejection) => {
   };
 };
 
-export const batchJson = ({ changes, cursor, resume, synced, reset, unreachableGroups }: Batch): object => ({
+export const batchJson = ({ changes, cursor, resume, synced, reset, unreachableGroups, whole }: Batch): object => ({
   changes: changes.map(({ kind, key, value, version, expiresAtMs }) => ({
     kind,
     ...bytesField('key', key),
@@ -102,4 +102,5 @@ export const batchJson = ({ changes, cursor, resume, synced, reset, unreachableG
   synced,
   reset,
   unreachableGroups,
+  whole: whole || undefined,
 });

@@ -25,7 +25,7 @@ import { batchJson } from './result-json.js';
 import { type RouteContext, readJsonBody, sendFailure, TIMEOUT_MS } from './route-context.js';
 import { WATCH_ROUTE } from './routes.js';
 
-const FIELDS = ['keys', 'prefixes', 'initial', 'expiries', 'cursor', 'progressIntervalMs'];
+const FIELDS = ['keys', 'prefixes', 'initial', 'expiries', 'partial', 'cursor', 'progressIntervalMs'];
 
 const HEADERS = {
   'content-type': 'text/event-stream',
@@ -193,6 +193,7 @@ const watchOfQuery = (search: string): WatchQuery => {
     prefixes: bytesParameters(search, 'prefix'),
     initial,
     expiries: flag('expiries'),
+    partial: flag('partial'),
     cursor: toCursor(query.get('cursor'), initial),
     progressIntervalMs: durationParameter('progress_interval_ms', query.get('progress_interval_ms'), standard),
   };
@@ -219,6 +220,7 @@ const watchOfBody = (body: Uint8Array): WatchQuery => {
     prefixes: selection('prefixes', (given) => nonEmptyPrefix(bytesElement(given, 'prefix'))),
     initial,
     expiries: flag('expiries'),
+    partial: flag('partial'),
     cursor: toCursor(cursor, initial),
     progressIntervalMs: durationOf(fields, 'progressIntervalMs'),
   };

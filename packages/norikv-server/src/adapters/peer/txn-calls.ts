@@ -36,24 +36,31 @@ export const attemptOf = (message: AttemptMessage | undefined): AttemptId => {
 
 interface ResolveMessage {
   readonly group: number;
-  readonly resolutions: { attempt?: AttemptMessage | undefined; index: bigint; commits: boolean }[];
+  readonly resolutions: {
+    attempt?: AttemptMessage | undefined;
+    index: bigint;
+    commits: boolean;
+    decisionIndex: bigint;
+  }[];
 }
 
 const resolveMessageOf = ({ group, resolutions }: GroupResolutions): ResolveMessage => ({
   group,
-  resolutions: resolutions.map(({ attempt, index, commits }) => ({
+  resolutions: resolutions.map(({ attempt, index, commits, decisionIndex = 0 }) => ({
     attempt: messageOf(attempt),
     index: BigInt(index),
     commits,
+    decisionIndex: BigInt(decisionIndex),
   })),
 });
 
 const resolutionsOf = ({ group, resolutions }: ResolveMessage): GroupResolutions => ({
   group: asGroupId(group),
-  resolutions: resolutions.map(({ attempt, index, commits }) => ({
+  resolutions: resolutions.map(({ attempt, index, commits, decisionIndex }) => ({
     attempt: attemptOf(attempt),
     index: Number(index),
     commits,
+    decisionIndex: Number(decisionIndex) || undefined,
   })),
 });
 
@@ -97,9 +104,13 @@ export const txnCaller = (peers: PeerCalls): ((nodeId: string) => MemberTxnCalls
         group,
         index: BigInt(index),
       }));
-      const { decisions, term } = await call(nodeId, 'inquire', { home, inquiries }, TIMEOUT_MS);
+      const { decisions, decisionIndexes, term } = await call(nodeId, 'inquire', { home, inquiries }, TIMEOUT_MS);
       // A missing or unknown decision must not end a part.
-      return { decisions: all.map((_, at) => DECISIONS[decisions[at] ?? 0] ?? 'running'), term: Number(term) };
+      return {
+        decisions: all.map((_, at) => DECISIONS[decisions[at] ?? 0] ?? 'running'),
+        decisionIndexes: decisionIndexes.map((index) => Number(index) || undefined),
+        term: Number(term),
+      };
     },
     async contendedKeys() {
       const { keys } = await call(nodeId, 'listContendedKeys', {}, TIMEOUT_MS);
@@ -127,7 +138,7 @@ export const txnHandler = (calls: MemberTxnCalls): CallHandler =>
       },
       resolveGroups: async ({ groups }) => ({ applied: await calls.resolveGroups(groups.map(resolutionsOf)) }),
       async inquire({ home, inquiries }) {
-        const { decisions, term } = await calls.inquire(
+        const { decisions, decisionIndexes, term } = await calls.inquire(
           asGroupId(home),
           inquiries.map(({ attempt, group, index }) => ({
             attempt: attemptOf(attempt),
@@ -135,7 +146,11 @@ export const txnHandler = (calls: MemberTxnCalls): CallHandler =>
             index: Number(index),
           })),
         );
-        return { decisions: decisions.map((decision) => DECISIONS.indexOf(decision)), term: BigInt(term) };
+        return {
+          decisions: decisions.map((decision) => DECISIONS.indexOf(decision)),
+          decisionIndexes: decisionIndexes.some(Boolean) ? decisionIndexes.map((index) => BigInt(index ?? 0)) : [],
+          term: BigInt(term),
+        };
       },
       listContendedKeys: async () => ({ keys: [...(await calls.contendedKeys())] }),
     },

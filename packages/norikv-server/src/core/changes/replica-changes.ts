@@ -31,7 +31,7 @@ const locksKeyOf = ({ keys }: PreparedPart, ranges: KeyRanges): boolean =>
 export interface RecordedGroups {
   /** The group's state machine, unless its state is being replaced or deleted. */
   settledMachine(group: GroupId): GroupStateMachine | undefined;
-  readonly writes: Pick<Proposer, 'barrier'>;
+  readonly writes: Pick<Proposer, 'propose'>;
   readonly reads: { barrier(group: GroupId): Promise<void>; groupNowMs(group: GroupId): number };
   readonly waits: Pick<LockedKeyQueue, 'untilResolved' | 'lockers'>;
 }
@@ -97,13 +97,19 @@ export class ReplicaChanges implements ChangeHistory, EffectSink {
     deadlineMs: number,
     withExpiries = false,
     ranges: KeyRanges = NO_RANGES,
+    withCopies = false,
   ): Promise<TimedPosition> {
     const { groups, expiries } = this.#deps;
-    const isActive = (): boolean =>
-      withExpiries ? this.expiriesSince(group) !== undefined : groups.settledMachine(group)?.recordsEffects === true;
+    const isActive = (): boolean => {
+      const machine = groups.settledMachine(group);
+      // Each activation includes the ones below.
+      if (withCopies) return machine?.logsCopies === true;
+      return withExpiries ? machine?.expiriesSince !== undefined : machine?.recordsEffects === true;
+    };
     await groups.reads.barrier(group);
     if (!isActive()) {
-      const error = await new Promise((settled) => groups.writes.barrier(group, deadlineMs, settled));
+      const command = withCopies ? ({ kind: 'log-copies' } as const) : ({ kind: 'barrier' } as const);
+      const error = await new Promise((settled) => groups.writes.propose(group, command, settled, deadlineMs));
       if (error !== undefined) throw error;
     }
     // A transaction is acknowledged before its participants have applied their parts. Any part can delay an expiry.

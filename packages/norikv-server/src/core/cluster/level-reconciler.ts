@@ -17,6 +17,8 @@ const REFUSAL_DELAY_MS = 3_000;
 export const VERDICT_MS: number = 3 * REFUSAL_DELAY_MS;
 /** After a full stop, the nodes do not start at the same moment. */
 const ABSENCE_DELAY_MS = 10_000;
+/** A running member is about to register its own level. Waiting for that lets a new cluster start at the newest one. */
+const REGISTRATION_DELAY_MS = 2_000;
 
 export interface LevelReconcilerDependencies extends PeriodicTaskDependencies {
   readonly directory: Pick<ClusterDirectory, 'releaseOf' | 'self'>;
@@ -59,6 +61,10 @@ export class LevelReconciler extends PeriodicTask {
     if (step.type === 'refuse' && lastedMs >= REFUSAL_DELAY_MS)
       onRefused(new StartupError('PROTOCOL_MISMATCH', step.why));
     if (step.type !== 'raise' || (barred !== '' && lastedMs < ABSENCE_DELAY_MS)) return;
+    const isRegistering = step.commands.some(
+      (command) => command.type === 'register' && directory.releaseOf(command.node.id) === 'current',
+    );
+    if (isRegistering && lastedMs < REGISTRATION_DELAY_MS) return;
     if (barred !== '') logger.warn({}, `The upgrade continues without ${barred}. Start only this release there`);
     await Promise.all(step.commands.map((command) => client.propose(command, SLOW_FAILOVER_MS)));
   }

@@ -3,6 +3,7 @@ import type { GroupId } from '../../domain/cluster/groups.js';
 import { keyFingerprint, keyText } from '../../domain/codec/byte-text.js';
 import { ByteWriter } from '../../domain/codec/byte-writer.js';
 import {
+  COPIES_FORMAT,
   type EntryFormat,
   encodeCommands,
   RAISED_LIMITS_FORMAT,
@@ -13,7 +14,7 @@ import {
 import { hasTouch, keysOf, type Txn } from '../../domain/kv/txn.js';
 import { NodeError } from '../../domain/node-error.js';
 import { readBytesOf } from '../../domain/txn/parts.js';
-import { type AttemptId, type DecideStep, nameOf, takesSharedLocks } from '../../domain/txn/step.js';
+import { type AttemptId, type DecideStep, hasCopies, nameOf, takesSharedLocks } from '../../domain/txn/step.js';
 import { partBytes } from '../../domain/txn/txn-table.js';
 import type { ProposedEntry } from '../../ports/replicated-log.js';
 import type { EntryTimeline } from '../../ports/trace.js';
@@ -172,11 +173,14 @@ const observedKeys = ({ checks, reads }: Txn): readonly string[] =>
 const storedBytesMax = (txn: Txn): number =>
   (txn.reads.length > 0 ? LIMITS.txnStoredReadBytesMax : 0) + (hasTouch(txn) ? LIMITS.requestBytesMax : 0);
 
-const needsOwnFormat = ({ step, kind }: Proposal): boolean => step !== undefined || kind === 'raise-limits';
+const needsOwnFormat = ({ step, kind }: Proposal): boolean =>
+  step !== undefined || kind === 'raise-limits' || kind === 'log-copies';
 
 const formatOf = (requests: readonly Proposal[]): EntryFormat => {
   if (!requests.some(needsOwnFormat)) return USUAL_FORMAT;
   if (requests.some(({ kind }) => kind === 'raise-limits')) return RAISED_LIMITS_FORMAT;
+  // Only a cluster with several groups has these, so no entry needs both formats.
+  if (requests.some(({ kind, step }) => kind === 'log-copies' || hasCopies(step))) return COPIES_FORMAT;
   return requests.some(({ step }) => takesSharedLocks(step)) ? SHARED_LOCKS_FORMAT : STEP_FORMAT;
 };
 
@@ -238,6 +242,7 @@ const footprintOf = (proposal: Proposal): Footprint => {
     case 'barrier':
     case 'time':
     case 'raise-limits':
+    case 'log-copies':
     case 'forget':
     case 'marker':
       return NO_FOOTPRINT;

@@ -73,6 +73,8 @@ export type InternalCommand =
   | { readonly kind: 'time'; readonly timeMs: number }
   /** An empty command in an entry of the format that raises the group's limits. */
   | { readonly kind: 'raise-limits' }
+  /** An empty command in an entry of the format after which the group's decisions have their participants' changes. */
+  | { readonly kind: 'log-copies' }
   | { readonly kind: 'sweep'; readonly timeMs: number; readonly sweep: Sweep }
   /** `part` is the one that the resolve is expected to end, so that the packer knows its keys and its size. */
   | { readonly kind: 'resolve'; readonly step: ResolveStep; readonly part: PreparedPart | undefined }
@@ -94,6 +96,7 @@ const IS_INTERNAL: {
   barrier: true,
   time: true,
   'raise-limits': true,
+  'log-copies': true,
   sweep: true,
   resolve: true,
   forget: true,
@@ -111,6 +114,7 @@ export const unblocksReads = (proposal: Proposal): boolean => {
   switch (proposal.kind) {
     case 'barrier':
     case 'time':
+    case 'log-copies':
       return true;
     case 'resolve':
       return proposal.part !== undefined;
@@ -131,9 +135,13 @@ export const isWithdrawn = (proposal: Proposal): boolean =>
 export const holderOf = (proposal: Proposal): Holder => (isWrite(proposal) ? proposal.sink : proposal.caller)?.holder;
 
 /** The total size of a proposal's keys and values. An internal one has none. */
-export const proposalBytes = ({ txn, operations }: Proposal): number => {
-  if (txn !== undefined) return txnBytes(txn);
+export const proposalBytes = ({ txn, operations, step }: Proposal): number => {
   let bytes = 0;
+  if (txn !== undefined) {
+    if (step?.kind !== 'decide' || step.changes === undefined) return txnBytes(txn);
+    for (const changes of step.changes) for (const { key, value } of changes) bytes += key.length + value.length;
+    return bytes + txnBytes(txn);
+  }
   for (const { key, value } of operations) bytes += key.length + value.length;
   return bytes;
 };

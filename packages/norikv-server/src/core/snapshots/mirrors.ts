@@ -124,7 +124,7 @@ export class Mirrors {
           if (entry.index > applied.get(group)!) break;
           ({ term, index } = entry);
           logBytes += entry.bytes;
-          for (const key of entry.changes.map((change) => keyText(change.key)))
+          for (const key of entry.changes.flatMap((change) => (change.part?.isCopy ? [] : keyText(change.key))))
             if (key.startsWith(prefix)) keys.add(key);
         }
         if (logBytes > LOG_BYTES_MAX || keys.size > CHANGED_KEYS_MAX) return undefined;

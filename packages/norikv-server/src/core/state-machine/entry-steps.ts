@@ -50,6 +50,8 @@ export class EntrySteps {
   readonly #forgotten: AttemptId[] = [];
   /** Whether each commits. */
   readonly #resolved = new Map<PreparedPart, boolean>();
+  /** For the resolved parts whose decisions have their changes. */
+  #decisionIndexes: Map<PreparedPart, number> | undefined;
   readonly #bytesMax: number;
   #partBytes: number;
   #recordBytes: number;
@@ -108,7 +110,7 @@ export class EntrySteps {
     const writers = step.votes.filter((vote) => vote.verdict.ok && vote.verdict.writes.length > 0);
     if (writers.length === 0) return { whole, own };
     const prepares = writers.map(({ group, term, index }) => ({ group, term, index }));
-    const record = { attempt: step.attempt, prepares };
+    const record = { attempt: step.attempt, prepares, decisionIndex: step.changes && txns.version.index };
     if (this.#recordBytes + recordBytes(record) > this.#bytesMax) return 'full';
     this.#recordBytes += recordBytes(record);
     this.#records.push(record);
@@ -121,10 +123,14 @@ export class EntrySteps {
     else this.#resolve(step);
   }
 
-  #resolve({ attempt, index, commits }: ResolveStep): void {
+  #resolve({ attempt, index, commits, decisionIndex }: ResolveStep): void {
     const part = this.#table.parts.get(nameOf(attempt));
     if (part === undefined || this.#resolved.has(part)) return;
     if (index === part.index || (index === 0 && !commits)) this.#resolved.set(part, commits);
+    if (decisionIndex !== undefined && this.#resolved.has(part)) {
+      this.#decisionIndexes ??= new Map();
+      this.#decisionIndexes.set(part, decisionIndex);
+    }
     globalThis.NORI_CHECKS &&
       commits &&
       this.#resolved.has(part) &&
@@ -152,10 +158,17 @@ export class EntrySteps {
   /** Stages the writes of the parts that commit, and returns them as a watch reports them, if there are any. */
   stage(group: GroupId, storage: ApplyStorage): readonly Change[] | undefined {
     const changes: Change[] = [];
-    for (const [{ writes }, commits] of this.#resolved) {
+    for (const [prepared, commits] of this.#resolved) {
       if (!commits) continue;
+      const { writes, index: prepareIndex, attempt } = prepared;
       stageChanges(group, writes, storage);
-      for (const write of writes) changes.push(write.kind === 'touch' ? { ...write, value: NO_VALUE } : write);
+      const decisionIndex = this.#decisionIndexes?.get(prepared);
+      const part = decisionIndex && { group, prepareIndex, home: attempt.home, decisionIndex, isCopy: false };
+      for (const write of writes) {
+        const { kind, key, version, expiresAtMs } = write;
+        const value = kind === 'touch' ? NO_VALUE : write.value;
+        changes.push(part ? { kind, key, value, version, expiresAtMs, part } : { ...write, value });
+      }
     }
     return changes.length === 0 ? undefined : changes;
   }

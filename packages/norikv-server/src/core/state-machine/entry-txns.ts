@@ -1,10 +1,10 @@
 import type { GroupId } from '../../domain/cluster/groups.js';
 import { type Outcome, txnOutcome } from '../../domain/dedup/outcome.js';
 import { counterText } from '../../domain/kv/counter.js';
-import { NO_VALUE } from '../../domain/kv/read.js';
 import { readOnlyKeysOf, type Txn, type TxnSuccess, type TxnWrite, txnBytes } from '../../domain/kv/txn.js';
 import type { Version } from '../../domain/kv/version.js';
 import { asNodeError, type NodeError } from '../../domain/node-error.js';
+import { changesOfPart } from '../../domain/txn/parts.js';
 import type { Change } from '../../domain/watch/change.js';
 import { keyBytes } from '../../domain/watch/key-ranges.js';
 import type { EntryPosition } from '../../ports/replicated-log.js';
@@ -69,13 +69,8 @@ export class EntryTxns implements TxnState {
   }
 
   /** What {@link EntryTxns.stage} would store. */
-  changesOf({ writes }: Txn, success: TxnSuccess): Change[] {
-    return writes.flatMap((write, i): Change | [] => {
-      const { kind, key } = write;
-      const { version, deleted, value, expiresAtMs } = success.writes[i]!;
-      if (kind === 'delete') return deleted ? { kind, key, value: NO_VALUE, version, expiresAtMs } : [];
-      return { kind: kind === 'touch' ? kind : 'put', key, value: this.#valueOf(write, value), version, expiresAtMs };
-    });
+  changesOf(txn: Txn, success: TxnSuccess): Change[] {
+    return changesOfPart(txn, success, this.#touched);
   }
 
   /** The size of a decided transaction, with the values that it has touched. */

@@ -12,13 +12,14 @@ import {
 import { DedupTable, type Inheritance } from '../../domain/dedup/dedup-table.js';
 import { InheritedTable } from '../../domain/dedup/inherited-table.js';
 import type { Outcome } from '../../domain/dedup/outcome.js';
-import { type Command, type EntryFormat, RAISED_LIMITS_FORMAT } from '../../domain/kv/command.js';
+import { COPIES_FORMAT, type Command, type EntryFormat, RAISED_LIMITS_FORMAT } from '../../domain/kv/command.js';
 import type { WriteIdentity } from '../../domain/kv/operation.js';
 import { readsKey, type WriteOperation } from '../../domain/kv/operation.js';
 import { keysOf } from '../../domain/kv/txn.js';
 import { decodeTag } from '../../domain/kv/txn-codec.js';
 import type { Version } from '../../domain/kv/version.js';
 import { asNodeError, NodeError } from '../../domain/node-error.js';
+import { writesInSeveralGroups } from '../../domain/txn/parts.js';
 import { type PreparedPart, TXN_STATE_BYTES_MAX, TxnTable } from '../../domain/txn/txn-table.js';
 import { type EffectRecord, effectRecordOf } from '../../domain/watch/effect-record.js';
 import type { EntryPosition } from '../../ports/replicated-log.js';
@@ -34,8 +35,8 @@ import { live } from './txn-evaluation.js';
  *  - An {@link Outcome}, of this attempt or of an earlier one.
  *  - `below_floor` or `unknown`: a retry whose outcome is no longer stored. It was not applied.
  *  - `locked`: it names a key that a prepared transaction has locked. `full`: the group has no room for its prepared
- *    part or commit record. `void`: it is a decision outside its attempt's term, or a duplicate of a prepare. It was
- *    not applied, and no outcome is stored.
+ *    part or commit record. `void`: it is a decision outside its attempt's term or without the changes that the group
+ *    requires, or a duplicate of a prepare. It was not applied, and no outcome is stored.
  *  - A `NodeError`: a condition depends on unreadable data. Nothing was written and no outcome is stored. This occurs
  *    only in a group without other replicas, whose data might be readable.
  */
@@ -47,6 +48,8 @@ export interface EffectSink {
   stage(entry: EntryPosition, record: EffectRecord | undefined): void;
 }
 
+/** For groups that have applied an entry of format 8: precedes one of the formats 6 to 8. */
+const FORMAT_WITH_COPIES = 11;
 /** For groups with raised limits or an inherited table: a prefix that says so, and then one of the other formats. */
 const FORMAT_WITH_PREFIX = 9;
 /** The second byte of that prefix. */
@@ -112,6 +115,8 @@ export class GroupStateMachine {
   recordsEffects = false;
   /** The index of the group's first entry of format 4. Keys that expire after that entry have events. */
   expiriesSince: number | undefined;
+  /** Whether the group has applied an entry of format 8. Its later decisions have their participants' changes. */
+  logsCopies = false;
   txns: TxnTable = new TxnTable();
   #horizonMs = 0;
   #dedup: DedupTable;
@@ -164,6 +169,13 @@ export class GroupStateMachine {
       if (step?.kind === 'decide' && step.attempt.term !== entry.term) {
         results[i] = 'void';
         continue;
+      }
+      if (step?.kind === 'decide' && step.changes === undefined && this.logsCopies) {
+        // Its coordinator has learned too late of the feature level, on which a watch may already rely.
+        if (writesInSeveralGroups(entry.group, step.votes, txn!)) {
+          results[i] = 'void';
+          continue;
+        }
       }
       const admission = identity === undefined ? 'new' : this.#dedup.admit(identity, timeMs);
       if (admission !== 'new') {
@@ -234,6 +246,7 @@ export class GroupStateMachine {
     this.index = entry.index;
     this.timeMs = timeMs;
     if (format > 2) this.recordsEffects = true;
+    if (format === COPIES_FORMAT) this.logsCopies = true;
     this.#horizonMs = expiries?.horizonMs ?? this.horizonMs;
     if (format > 3) this.expiriesSince ??= entry.index;
     globalThis.NORI_CHECKS &&
@@ -363,7 +376,7 @@ export class GroupStateMachine {
     to.u8(this.config === undefined ? 0 : 1);
     if (this.config !== undefined) encodeGroupConfig(this.config, to);
     this.#dedup.encode(to);
-    if (!this.txns.isEmpty) this.txns.encode(to);
+    if (!this.txns.isEmpty) this.txns.encode(to, this.logsCopies);
   }
 
   /**
@@ -375,7 +388,7 @@ export class GroupStateMachine {
     to.varint(this.timeMs);
     this.#dedup.encode(to);
     this.#encodeHorizon(to);
-    if (!this.txns.isEmpty) this.txns.encode(to);
+    if (!this.txns.isEmpty) this.txns.encode(to, this.logsCopies);
   }
 
   /** Only a cluster's only group has raised limits, and only the groups of a split inherit, so none has both. */
@@ -385,6 +398,7 @@ export class GroupStateMachine {
       mustHold('no group has raised limits and an inherited table', !(inheritance && this.hasRaisedLimits), this.group);
     if (inheritance !== undefined) encodeInheritance(inheritance, to);
     else if (this.hasRaisedLimits) to.bytes(Uint8Array.of(FORMAT_WITH_PREFIX, PREFIX.raisedLimits));
+    if (this.logsCopies) to.u8(FORMAT_WITH_COPIES);
   }
 
   #encodeHorizon(to: ByteWriter): void {
@@ -439,15 +453,18 @@ export class GroupStateMachine {
     return machine;
   }
 
-  /** Reads formats 1 to 8. @param limits those of a group with several shards */
+  /** Reads formats 1 to 8, and 11. @param limits those of a group with several shards */
   static #decode(group: GroupId, from: ByteReader, limits: DedupLimits): GroupStateMachine {
-    const format = from.u8();
-    if (format < FORMAT_WITHOUT_CONFIG || format > FORMAT_WITH_SHARED_LOCKS) {
+    const first = from.u8();
+    const logsCopies = first === FORMAT_WITH_COPIES;
+    const format = logsCopies ? from.u8() : first;
+    if (format < (logsCopies ? FORMAT_WITH_HORIZON : FORMAT_WITHOUT_CONFIG) || format > FORMAT_WITH_SHARED_LOCKS) {
       throw new RangeError(`unknown applied state format ${format}`);
     }
     const hasRuns = format >= FORMAT_WITH_TXNS ? decodeRules(from) === 2 : format === FORMAT_WITH_RUNS;
     const machine = new GroupStateMachine(group, hasRuns ? limits : SINGLE_SHARD_LIMITS);
     machine.recordsEffects = format >= FORMAT_WITH_TXNS;
+    machine.logsCopies = logsCopies;
     if (format >= FORMAT_WITH_HORIZON) {
       machine.expiriesSince = from.varint();
       machine.#horizonMs = from.varint();
@@ -458,7 +475,8 @@ export class GroupStateMachine {
     if (format !== FORMAT_WITHOUT_CONFIG && from.u8() === 1) machine.config = decodeGroupConfig(from);
     if (hasRuns) machine.#dedup = DedupTable.decode(from, true, limits);
     else machine.#dedup = DedupTable.decode(from, format >= FORMAT_WITH_EVICTED);
-    if (format >= FORMAT_WITH_TXN_TABLE) machine.txns = TxnTable.decode(from, format === FORMAT_WITH_SHARED_LOCKS);
+    if (format >= FORMAT_WITH_TXN_TABLE)
+      machine.txns = TxnTable.decode(from, format === FORMAT_WITH_SHARED_LOCKS, logsCopies);
     machine.txns.advanceTo(machine.timeMs);
     return machine;
   }

@@ -1,15 +1,30 @@
 import type { Clock } from 'nori-io';
 import { mustAscend, mustHold } from 'nori-observe/invariants';
 import type { ErrorCodeName } from 'norikv-protocol';
+import { WHOLE_TXNS_LEVEL } from '../../domain/cluster/features.js';
 import type { GroupId } from '../../domain/cluster/groups.js';
 import type { Outcome } from '../../domain/dedup/outcome.js';
 import { type Holdings, holdingsOf, type SharedByUsers } from '../../domain/holders.js';
 import { NO_OPERATIONS } from '../../domain/kv/command.js';
-import { keysOf, type Txn, type TxnFailure, type TxnResult, txnBytes } from '../../domain/kv/txn.js';
+import { keysOf, type Txn, type TxnFailure, type TxnResult, type TxnSuccess, txnBytes } from '../../domain/kv/txn.js';
 import { limitsOf } from '../../domain/memory-limits.js';
 import { asNodeError, NodeError } from '../../domain/node-error.js';
-import { mergeResults, type SplitTxn, type TxnPart, withinReadLimit } from '../../domain/txn/parts.js';
-import { type AttemptId, nameOf, type PartResult, type TxnLayout, type Vote } from '../../domain/txn/step.js';
+import {
+  changesOfPart,
+  mergeResults,
+  type SplitTxn,
+  type TxnPart,
+  withinReadLimit,
+  writesInSeveralGroups,
+} from '../../domain/txn/parts.js';
+import {
+  type AttemptId,
+  type DecideStep,
+  nameOf,
+  type PartResult,
+  type TxnLayout,
+  type Vote,
+} from '../../domain/txn/step.js';
 import type { TxnRequest, WriteIdentity } from '../../ports/kv.js';
 import type { Decision, Decisions, Inquiry, PrepareRequest, TxnCalls } from '../../ports/txn-calls.js';
 import { leaderChanged } from '../contention/locked-key-queue.js';
@@ -39,6 +54,8 @@ export interface CoordinatorDependencies extends SharedByUsers {
   readonly clock: Clock;
   readonly participants: Pick<TxnCalls, 'prepare'>;
   readonly resolver: Resolver;
+  /** The cluster's, as far as this node knows. */
+  readonly featureLevel: () => number;
 }
 
 /** What the commit of a callback transaction may add. It has at most one of these. */
@@ -373,7 +390,7 @@ export class Coordinator {
   /** A rejection is logged too. Otherwise a delayed copy of the request could commit after its caller was told. */
   #decide(attempt: Attempt, votes: readonly Vote[]): Promise<TxnResult | NodeError> {
     const { store, clock } = this.#deps;
-    const { id, request, parts, layout, arrivedMs } = attempt;
+    const { id, request, parts, arrivedMs } = attempt;
     globalThis.NORI_CHECKS &&
       mustHold('a decision is proposed while its attempt runs', this.#running.has(nameOf(id)), id.counter);
     globalThis.NORI_CHECKS && mustHaveAllVotes(attempt, votes);
@@ -390,7 +407,7 @@ export class Coordinator {
       };
       const write: DecideProposal = {
         kind: 'decide',
-        step: { kind: 'decide', attempt: id, layout, votes: withinReadLimit(layout, votes) },
+        step: this.#stepOf(attempt, votes),
         operations: NO_OPERATIONS,
         txn: parts.at(-1)!.txn,
         whole: request.txn,
@@ -406,6 +423,18 @@ export class Coordinator {
       if (store.waits.areFree(id.home, keysOf(write.txn))) store.writes.write(id.home, write);
       else store.responder.writeWhenUnlocked(id.home, write);
     });
+  }
+
+  /** The decision has copies of the participants' changes, so that a watch can deliver them at once (rule 32). */
+  #stepOf({ id, parts, layout }: Attempt, received: readonly Vote[]): DecideStep {
+    const { store, featureLevel } = this.#deps;
+    const votes = withinReadLimit(layout, received);
+    const logsCopies = featureLevel() >= WHOLE_TXNS_LEVEL || store.settledMachine(id.home)?.logsCopies;
+    const changes =
+      logsCopies && writesInSeveralGroups(id.home, votes, parts.at(-1)!.txn)
+        ? votes.map(({ verdict }, at) => changesOfPart(parts[at]!.txn, verdict as TxnSuccess))
+        : undefined;
+    return { kind: 'decide', attempt: id, layout, votes, changes };
   }
 
   /** After an error, a decision may still be in the log. It has been applied once a later entry has. */
@@ -462,6 +491,7 @@ export class Coordinator {
       if (store.isFenced && attempt.term !== term) return 'running';
       return attempt.term === term && this.#running.has(nameOf(attempt)) ? 'running' : 'abort';
     };
-    return { decisions: inquiries.map(decisionOf), term };
+    const decisionIndexes = inquiries.map(({ attempt }) => table.records.get(nameOf(attempt))?.decisionIndex);
+    return { decisions: inquiries.map(decisionOf), decisionIndexes, term };
   }
 }

@@ -30,6 +30,8 @@ export interface CrossGroupTxnsDependencies extends SharedByUsers {
   readonly store: TxnStore;
   readonly clock: Clock;
   readonly meter: Meter;
+  /** The cluster's, as far as this node knows. */
+  readonly featureLevel: () => number;
   /** The calls of another node. */
   readonly remote: (nodeId: string) => MemberTxnCalls;
 }
@@ -78,6 +80,7 @@ export class CrossGroupTxns {
       clock,
       participants: calls,
       resolver: this.#resolver,
+      featureLevel: deps.featureLevel,
       memoryLimits,
       holders,
     });

@@ -50,13 +50,15 @@ export class Resolver {
   }
 
   async commit(record: CommitRecord): Promise<void> {
-    const { attempt, prepares } = record;
+    const { attempt, prepares, decisionIndex } = record;
     if (this.#states.has(record)) return;
     this.#states.set(record, 'resolving');
     const { leaders } = this.#deps;
     const { revision } = leaders;
     try {
-      await Promise.all(prepares.map(({ group, index }) => this.#send(group, { attempt, index, commits: true })));
+      await Promise.all(
+        prepares.map(({ group, index }) => this.#send(group, { attempt, index, commits: true, decisionIndex })),
+      );
       this.#states.set(record, 'resolved');
     } catch {
       const groups = prepares.map(({ group }) => group);

@@ -1,5 +1,5 @@
 import type { Clock } from 'nori-io';
-import type { GroupId } from '../../domain/cluster/groups.js';
+import { type GroupId, groupIndexOf } from '../../domain/cluster/groups.js';
 import type { Holder } from '../../domain/holders.js';
 import type { TimedPosition } from '../../domain/kv/timed-position.js';
 import { NodeError } from '../../domain/node-error.js';
@@ -9,12 +9,15 @@ import { type KeyRanges, NO_RANGES } from '../../domain/watch/key-ranges.js';
 import { ChangeCollector } from './change-collector.js';
 import { isFresh, type Lag, type LeaderProgress, progressOf } from './leader-progress.js';
 import type { LiveTail, Subscriber } from './live-tail.js';
+import { PartMerge } from './part-merge.js';
 import type { QueuedReader, ReplicaClient } from './replica-client.js';
 import type { ResponseBudget } from './response-budget.js';
 
 const RETRY_DELAY_MS = 100;
 /** A follower that fails so often counts as lacking the history. */
 const FOLLOWER_ATTEMPTS_MAX = 5;
+/** A merge enlarges only a read of at least this share of its groups. */
+const LARGE_READ_SHARE = 1 / 4;
 
 export interface StreamContext {
   readonly tail: LiveTail;
@@ -55,6 +58,8 @@ export const compacted = (why: string): NodeError =>
  *    the leader has last reported, and otherwise from the leader. If that lacks the history, it asks the others.
  * 3. It then reads the live tail. It returns to step 2 if it falls behind, and to step 1 if the group is unreachable.
  *
+ * With `parts`, the stream follows all groups, and a {@link PartMerge} lets an entry of one wait for another.
+ *
  * Invariants:
  * - A position advances only over changes that {@link ChangeStream.take} has returned, or that do not match.
  * - The stream holds at most one response per group, and requests the next only when that is taken.
@@ -62,6 +67,7 @@ export const compacted = (why: string): NodeError =>
 export class ChangeStream implements Subscriber, QueuedReader {
   readonly ranges: KeyRanges;
   readonly expiries: boolean;
+  readonly parts: boolean;
   readonly groups: readonly GroupId[];
   readonly holder: Holder;
   /** One for each group. Undefined until its first confirmation. */
@@ -72,6 +78,8 @@ export class ChangeStream implements Subscriber, QueuedReader {
   readonly #owner: { onWake(): void };
   /** By offset in `groups`. Undefined instead of empty, which saves an idle watch the memory. */
   #catchUps: Map<number, CatchUp> | undefined;
+  /** With `parts`, once every group has a position. */
+  #merge: PartMerge | undefined;
   /** The group that is read first, so that a busy one cannot starve the others. */
   #first = 0;
   /** The last `take` has left changes behind. */
@@ -80,17 +88,26 @@ export class ChangeStream implements Subscriber, QueuedReader {
   constructor(
     context: StreamContext,
     owner: { onWake(): void },
-    { ranges, expiries, groups, holder }: Omit<Subscriber, 'wake'> & Pick<QueuedReader, 'holder'>,
-    positions: readonly TimedPosition[] | undefined,
+    { ranges, expiries, parts, groups, holder }: Omit<Subscriber, 'wake'> & Pick<QueuedReader, 'holder'>,
+    positions: readonly (TimedPosition | undefined)[] | undefined,
+    starts?: readonly number[],
   ) {
     this.#context = context;
     this.#owner = owner;
     this.ranges = ranges;
     this.expiries = expiries;
+    this.parts = parts;
     this.groups = groups;
     this.holder = holder;
     this.positions = groups.map((_, at) => positions?.[at]);
+    if (starts !== undefined) this.#merge = new PartMerge(this.positions as TimedPosition[], starts);
     this.confirm();
+  }
+
+  /** Undefined without `parts`. Every group must have its position. */
+  get merge(): PartMerge | undefined {
+    if (this.parts) this.#merge ??= new PartMerge(this.positions as TimedPosition[]);
+    return this.#merge;
   }
 
   /** Whether it has returned every change that was acknowledged before its confirmations began. */
@@ -103,7 +120,7 @@ export class ChangeStream implements Subscriber, QueuedReader {
 
   /** Whether it reads all groups from the live tail, which wakes it when one becomes stale. */
   get isLive(): boolean {
-    return this.#catchUps === undefined;
+    return this.#catchUps === undefined && !this.#merge?.isWaiting;
   }
 
   /** How far the changes that it has returned are behind the leaders. If they are, it is woken when that may end. */
@@ -118,11 +135,17 @@ export class ChangeStream implements Subscriber, QueuedReader {
       const followed = tail.followed.get(group);
       if (isFresh(own, index, this.expiries, nowMs)) {
         if (index < (tail.windows.get(group)?.start.index ?? 0)) lag = 'backlog';
-      } else if (!isFresh(followed?.reached, index, this.expiries, nowMs)) lag = 'stale';
+      } else if (!isFresh(followed && this.#reached(at, followed.reached), index, this.expiries, nowMs)) lag = 'stale';
       else if (followed?.hasBacklog || index < (own?.index ?? 0)) lag = 'backlog';
     }
     if (lag !== 'none') tail.awaitProgress(this);
     return lag;
+  }
+
+  /** The progress by which to judge a group. @param latest what its window has reached */
+  #reached(at: number, latest: LeaderProgress): LeaderProgress | undefined {
+    const isMerged = this.#merge !== undefined && !this.#catchUps?.has(at) && !latest.areExpiriesLate;
+    return isMerged ? this.#merge!.reached(at, latest) : latest;
   }
 
   get unreachableGroups(): number {
@@ -149,11 +172,16 @@ export class ChangeStream implements Subscriber, QueuedReader {
     const { tail, budget } = this.#context;
     tail.subscribe(this);
     this.#unpark();
-    const collector = new ChangeCollector(this, budget.bytesMax(this.holder));
+    const { merge } = this;
+    merge?.forgetWaits();
+    const collector = new ChangeCollector(this, budget.bytesMax(this.holder), { merge });
     const selected: ChangedEntry[] = [];
     const count = this.groups.length;
     for (let i = 0; i < count && !collector.isFull; i++)
       this.#takeGroup((this.#first + i) % count, collector, selected);
+    for (let group = merge?.takeReady(); group !== undefined && !collector.isFull; group = merge!.takeReady()) {
+      this.#takeGroup(groupIndexOf(group), collector, selected);
+    }
     this.#first = (this.#first + 1) % count;
     this.#hasMore = collector.isFull;
     this.request();
@@ -169,7 +197,7 @@ export class ChangeStream implements Subscriber, QueuedReader {
     if (catchUp?.fetched !== undefined) {
       const { entries, position } = catchUp.fetched;
       this.positions[at] = collector.collect(entries, this.positions[at]!, position, selected);
-      if (collector.isFull) return;
+      if (collector.isFull || this.positions[at].index < position.index) return;
       this.#dropFetched(catchUp);
     }
     if (catchUp !== undefined && catchUp.target === undefined) return;
@@ -192,7 +220,9 @@ export class ChangeStream implements Subscriber, QueuedReader {
 
   /** Call right after a {@link ChangeStream.take} that returned nothing, to be woken by the next change. */
   park(): void {
-    this.#context.tail.park(this);
+    // The positions of a parked stream move with the windows, which would skip the entry that waits.
+    if (this.#merge?.isWaiting) this.#context.tail.awaitGrowth(this);
+    else this.#context.tail.park(this);
   }
 
   wake(): void {
@@ -208,6 +238,7 @@ export class ChangeStream implements Subscriber, QueuedReader {
       const { end } = tail.windows.get(this.groups[at]!)!;
       // Replace an equal position too, so that idle streams share one object.
       if (end.index >= this.positions[at]!.index) this.positions[at] = end;
+      this.#merge?.reached(at, tail.followed.get(this.groups[at]!)!.reached);
     }
   }
 
@@ -277,8 +308,11 @@ export class ChangeStream implements Subscriber, QueuedReader {
     const confirmedMs = groups.map(({ group, confirm }) =>
       confirm ? sentMs : tail.leaders.confirmedMs(group, nodeId),
     );
-    const request = { waitMs: 0, bytesMax: budget.bytesMax(this.holder), ranges, expiries: this.expiries, groups };
-    const read = client.read(nodeId, request, readsChanges && budget.isAmple);
+    // The responses of all groups may wait in a merge, so each gets only its share.
+    const share = this.parts ? due.length / this.groups.length : 1;
+    const bytesMax = Math.ceil(share * budget.bytesMax(this.holder));
+    const request = { waitMs: 0, bytesMax, ranges, expiries: this.expiries, parts: this.parts, groups };
+    const read = client.read(nodeId, request, readsChanges && budget.isAmple && share >= LARGE_READ_SHARE);
     const results = await read.catch(() => []);
     const byGroup = new Map(results.map((result) => [result.group, result]));
     const failed: CatchUp[] = [];

@@ -28,6 +28,7 @@ const NARROW_SECONDS = 10;
 export interface Subscriber {
   readonly ranges: KeyRanges;
   readonly expiries: boolean;
+  readonly parts: boolean;
   readonly groups: readonly GroupId[];
   /** There may be work for it. A parked subscriber must call {@link LiveTail.unpark} before it returns. */
   wake(): void;
@@ -54,7 +55,7 @@ export interface FollowedGroup {
 }
 
 const covers = (filter: ChangeFilter, other: ChangeFilter): boolean =>
-  (filter.expiries || !other.expiries) && filter.ranges.covers(other.ranges);
+  (filter.expiries || !other.expiries) && (filter.parts || !other.parts) && filter.ranges.covers(other.ranges);
 
 /**
  * Follows the ends of the watched groups' logs for all watches of this node, with one long poll per leader node.
@@ -83,6 +84,8 @@ export class LiveTail {
   readonly #parked = new Set<Subscriber>();
   /** Those to wake when a group catches up. */
   readonly #lagging = new Set<Subscriber>();
+  /** Those to wake when a window grows. */
+  readonly #waiting = new Set<Subscriber>();
   readonly #followed = new Map<GroupId, FollowedGroup>();
   readonly #index = new RangeIndex<Subscriber>();
   /** The current poll of each node. */
@@ -138,6 +141,7 @@ export class LiveTail {
     if (!this.#subscribers.delete(subscriber)) return;
     this.#parked.delete(subscriber);
     this.#lagging.delete(subscriber);
+    this.#waiting.delete(subscriber);
     this.#index.delete(subscriber);
     this.leaders.release(subscriber.groups);
     this.#departures++;
@@ -152,6 +156,11 @@ export class LiveTail {
   /** Wakes the subscriber once, when any group has caught up. */
   awaitProgress(subscriber: Subscriber): void {
     if (this.#subscribers.has(subscriber)) this.#lagging.add(subscriber);
+  }
+
+  /** Wakes the subscriber once, when any window grows. Unlike a parked one, it keeps its positions. */
+  awaitGrowth(subscriber: Subscriber): void {
+    this.#waiting.add(subscriber);
   }
 
   park(subscriber: Subscriber): void {
@@ -206,7 +215,7 @@ export class LiveTail {
 
   #setFilter(all: readonly ChangeFilter[]): void {
     const ranges = KeyRanges.union(all.map((each) => each.ranges)).summary();
-    const filter = { ranges, expiries: all.some((each) => each.expiries) };
+    const filter = { ranges, expiries: all.some((each) => each.expiries), parts: all.some((each) => each.parts) };
     if (covers(filter, this.#filter) && covers(this.#filter, filter)) return;
     this.#filter = filter;
     this.#revision++;
@@ -285,9 +294,14 @@ export class LiveTail {
       if (position.index > window.end.index) {
         this.#noteFill(group, revision, position.index);
         for (const { changes } of entries) {
-          for (const { kind, key } of changes) {
-            if (this.#parked.size > 0) this.#index.visit(key, kind === 'expire' ? wakeForExpiry : wake);
+          for (const { kind, key, part } of changes) {
+            if (this.#parked.size === 0) break;
+            this.#index.visit(key, kind === 'expire' ? wakeForExpiry : part?.isCopy ? wakeForCopy : wake);
           }
+        }
+        if (this.#waiting.size > 0) {
+          this.#waiting.forEach(wake);
+          this.#waiting.clear();
         }
         if (window.end.index < this.#urgentIndex && position.index >= this.#urgentIndex) this.#wakeAll();
         this.#recent.append(group, entries, position);
@@ -337,4 +351,8 @@ const wake = (subscriber: Subscriber): void => subscriber.wake();
 
 const wakeForExpiry = (subscriber: Subscriber): void => {
   if (subscriber.expiries) subscriber.wake();
+};
+
+const wakeForCopy = (subscriber: Subscriber): void => {
+  if (subscriber.parts) subscriber.wake();
 };

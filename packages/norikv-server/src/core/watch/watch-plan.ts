@@ -1,12 +1,13 @@
 // Validates the query of a watch, and resolves it to Raft groups and positions.
 
 import { LIMITS } from 'norikv-protocol';
+import { WHOLE_TXNS_LEVEL } from '../../domain/cluster/features.js';
 import { type GroupId, groupIdAt } from '../../domain/cluster/groups.js';
 import { isAtEnd, type SplitBoundary } from '../../domain/cluster/split-boundary.js';
 import { keyText } from '../../domain/codec/byte-text.js';
 import type { Holder } from '../../domain/holders.js';
 import type { TimedPosition } from '../../domain/kv/timed-position.js';
-import { asNodeError } from '../../domain/node-error.js';
+import { asNodeError, NodeError } from '../../domain/node-error.js';
 import { KeyRanges, keyBytes } from '../../domain/watch/key-ranges.js';
 import type { WatchQuery } from '../../ports/change-feed.js';
 import type { Router } from '../requests/router.js';
@@ -18,7 +19,11 @@ export interface WatchPlan {
   readonly ranges: KeyRanges;
   readonly expiries: boolean;
   readonly rangesHash: number;
-  /** Ascending. */
+  /** Whether the watch merges the parts of transactions. */
+  readonly parts: boolean;
+  /** Whether it delivers transactions whole. `later`: only the cluster's feature level prevents that. */
+  readonly whole: boolean | 'later';
+  /** Ascending. With `parts`, all groups, because any may be the home of a transaction. */
   readonly groups: readonly GroupId[];
   /** Whether the watch must deliver an initial state, or the rest of one. */
   readonly initial: boolean;
@@ -27,7 +32,17 @@ export interface WatchPlan {
 }
 
 /** Where a watch continues. On a node with one group, there may be too many positions. */
-export type WatchOrigin = Pick<Cursor, 'positions' | 'load'>;
+export interface WatchOrigin extends Pick<Cursor, 'starts' | 'load'> {
+  /** Undefined for a group that the watch has not followed so far. */
+  readonly positions: readonly (TimedPosition | undefined)[];
+}
+
+export interface LevelSource {
+  /** The cluster's feature level, as far as this node knows. */
+  readonly featureLevel: () => number;
+  /** Whether this node has `hold-feature-level`. */
+  readonly holdsLevel: boolean;
+}
 
 const validate = ({ keys, prefixes, progressIntervalMs }: WatchQuery): void => {
   const { watchRangesMax, keyBytesMax, watchProgressMsMin: min, watchProgressMsMax: max } = LIMITS;
@@ -52,8 +67,10 @@ export class WatchPlanner {
   readonly #clusterId: Uint8Array;
   readonly #allGroups: readonly GroupId[];
   readonly #boundary: SplitBoundary | undefined;
+  readonly #level: LevelSource;
 
-  constructor(router: Router, clusterId: Uint8Array, boundary: SplitBoundary | undefined) {
+  constructor(router: Router, clusterId: Uint8Array, boundary: SplitBoundary | undefined, level: LevelSource) {
+    this.#level = level;
     this.#boundary = boundary;
     this.#router = router;
     this.#clusterId = clusterId;
@@ -62,17 +79,22 @@ export class WatchPlanner {
 
   /**
    * @returns the plan, and its origin unless it starts afresh
-   * @throws NodeError `INVALID_ARGUMENT`, `COMPACTED`
+   * @throws NodeError `INVALID_ARGUMENT`, `COMPACTED`, `UNAVAILABLE`
    */
   plan(query: WatchQuery): { readonly plan: WatchPlan; readonly origin: WatchOrigin | undefined } {
     validate(query);
     const ranges = new KeyRanges(query.keys.map(keyText), query.prefixes.map(keyText));
     const cursor = query.cursor === '' ? undefined : decodeCursor(query.cursor);
-    const plan = {
+    const groups = this.#groupsOf(ranges);
+    const wantsParts = groups.length > 1 && query.partial !== true;
+    const parts = wantsParts && this.#level.featureLevel() >= WHOLE_TXNS_LEVEL;
+    const plan: WatchPlan = {
       ranges,
       expiries: query.expiries === true,
       rangesHash: hashOfRanges(ranges),
-      groups: this.#groupsOf(ranges),
+      parts,
+      whole: wantsParts ? parts || 'later' : groups.length === 1,
+      groups: parts ? this.#allGroups : groups,
       initial: cursor === undefined ? query.initial : cursor.load !== undefined,
       progressIntervalMs: query.progressIntervalMs || LIMITS.watchProgressMsDefault,
       holder: query.holder,
@@ -83,7 +105,8 @@ export class WatchPlanner {
   /** Undefined: the cursor is that of an initial state which must start over. */
   #originOf(cursor: Cursor, plan: WatchPlan): WatchOrigin | undefined {
     const { load } = cursor;
-    if (load === undefined) return { positions: this.#positionsOf(cursor, plan) };
+    const starts = plan.parts ? cursor.starts : undefined;
+    if (load === undefined) return { positions: this.#positionsOf(cursor, plan), starts };
     if (
       cursor.rangesHash === plan.rangesHash &&
       load.finished > plan.ranges.keys.length + plan.ranges.prefixes.length
@@ -92,7 +115,7 @@ export class WatchPlanner {
     }
     try {
       const positions = this.#positionsOf(cursor, plan);
-      return positions.length === plan.groups.length ? { positions, load } : undefined;
+      return positions.length === plan.groups.length ? { positions, starts, load } : undefined;
     } catch (error) {
       if (asNodeError(error).code === 'COMPACTED') return undefined;
       throw error;
@@ -109,23 +132,39 @@ export class WatchPlanner {
     return [...groups].toSorted((a, b) => a - b);
   }
 
-  #positionsOf({ clusterId, rangesHash, positions }: Cursor, plan: WatchPlan): readonly TimedPosition[] {
+  #positionsOf({ clusterId, rangesHash, positions, starts }: Cursor, plan: WatchPlan): WatchOrigin['positions'] {
     if (rangesHash !== plan.rangesHash) {
       throw invalid('The cursor belongs to other keys and prefixes. Pass those of its watch, or omit the cursor.');
     }
     if (Buffer.compare(clusterId, this.#clusterId) !== 0) throw compacted('The cursor is from another cluster.');
     const boundary = this.#boundary;
-    if (boundary !== undefined && positions.length === 1 && positions[0]!.term < boundary.start.term) {
+    if (
+      boundary !== undefined &&
+      starts === undefined &&
+      positions.length === 1 &&
+      positions[0]!.term < boundary.start.term
+    ) {
       if (!isAtEnd(boundary, positions[0]!))
         throw compacted('The cursor was not up to date when the Raft group was split.');
       const start = { ...boundary.start, timeMs: boundary.timeMs };
       return plan.groups.map(() => start);
     }
     if (this.#allGroups.length === 1 && positions.length > 1) return positions;
+    if (starts !== undefined && !plan.parts) throw this.#cannotMerge(plan);
+    const groups = plan.parts && starts === undefined ? this.#groupsOf(plan.ranges) : plan.groups;
     // Without a boundary, a cursor from before a split usually has too few positions. If it has as many, as for a
     // single key, it fails later, because it lies before the start of the new log.
-    if (positions.length !== plan.groups.length)
-      throw compacted('The cursor is from other Raft groups, as before a split.');
-    return positions;
+    if (positions.length !== groups.length) throw compacted('The cursor is from other Raft groups, as before a split.');
+    return groups.length === plan.groups.length
+      ? positions
+      : plan.groups.map((group) => positions[groups.indexOf(group)]);
+  }
+
+  /** Without the merge, a watch would repeat the parts that it has delivered before their resolves. */
+  #cannotMerge({ whole }: WatchPlan): NodeError {
+    if (whole !== 'later')
+      return compacted('The cursor is from a watch of whole transactions, so `partial` cannot use it.');
+    if (this.#level.holdsLevel) return compacted('The cursor is from a higher feature level, as after a rollback.');
+    return new NodeError('UNAVAILABLE', "This node does not have the cursor's feature level yet. Retry shortly.");
   }
 }

@@ -33,9 +33,10 @@ export interface Command {
  * Selects the rules for applying an entry. From its first entry of format 2 or later on, a group tracks its evicted
  * clients (domain/dedup/dedup-table.ts). Format 3 may hold transactions, and starts the recording of effects. Format 4
  * may hold sweeps and puts that keep the expiry, and starts expiry events. Format 5 may hold steps, and format 6
- * also prepares that take shared locks. Format 7 raises the group's limits.
+ * also prepares that take shared locks. Format 7 raises the group's limits. Format 8 may hold decisions with their
+ * participants' changes, and from then on the group accepts no decision that lacks them.
  */
-export type EntryFormat = 1 | 2 | 3 | 4 | 5 | 6 | 7;
+export type EntryFormat = 1 | 2 | 3 | 4 | 5 | 6 | 7 | 8;
 
 /** The format of every new entry that needs no higher one. */
 export const USUAL_FORMAT = 4;
@@ -45,6 +46,8 @@ export const STEP_FORMAT = 5;
 export const SHARED_LOCKS_FORMAT = 6;
 /** The format of an entry that raises the limits of a cluster's only group. */
 export const RAISED_LIMITS_FORMAT = 7;
+/** The format of the entries that hold a decision with changes or its resolve, or that activate those. */
+export const COPIES_FORMAT = 8;
 
 const HAS_IDENTITY = 1;
 const IS_TXN = 2;
@@ -138,7 +141,7 @@ const encodeOperation = (operation: WriteOperation, to: ByteWriter): void => {
  */
 export const decodeEntryFormat = (from: ByteReader): EntryFormat => {
   const format = from.u8();
-  if (format < 1 || format > RAISED_LIMITS_FORMAT) throw new RangeError(`log entry format ${format} is not known`);
+  if (format < 1 || format > COPIES_FORMAT) throw new RangeError(`log entry format ${format} is not known`);
   return format as EntryFormat;
 };
 

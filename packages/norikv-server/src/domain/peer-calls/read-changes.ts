@@ -7,14 +7,14 @@ import { ByteWriter } from '../codec/byte-writer.js';
 import { decodeList, encodeList, readChoice } from '../codec/lists.js';
 import type { TimedPosition } from '../kv/timed-position.js';
 import { decodeVersion, encodeVersion } from '../kv/txn-codec.js';
-import { type Change, decodeChange, encodeChange } from '../watch/change.js';
+import { type Change, decodeChange, decodeParts, encodeChange, encodeParts } from '../watch/change.js';
 import { KeyRanges, keyBytes } from '../watch/key-ranges.js';
 import { readDataGroup } from './group-id.js';
 
 /** The positions in these lists are sent between nodes, so only append. */
 const STEPS = ['locate', 'pin', 'read'] as const;
 const STATUSES = ['ok', 'unavailable', 'missing', 'diverged', 'before-expiries'] as const;
-const FLAG = { confirm: 1, hasPosition: 2, expiries: 4 } as const;
+const FLAG = { confirm: 1, hasPosition: 2, expiries: 4, parts: 8 } as const;
 const RESULT_FLAG = { current: 1, late: 2 } as const;
 
 /** Asks which of these groups the callee leads. */
@@ -43,6 +43,8 @@ export interface ChangeFilter {
   readonly ranges: KeyRanges;
   /** Includes those of kind `expire`. A confirmation then also activates the group's expiry events. */
   readonly expiries?: boolean;
+  /** Includes the copies in decisions. A confirmation then also activates those in the group. */
+  readonly parts?: boolean;
 }
 
 export interface ReadRequest extends ChangeFilter {
@@ -62,6 +64,8 @@ export interface ChangedEntry extends TimedPosition {
   readonly changes: readonly Change[];
   /** The memory that the keys and values keep alive. */
   readonly bytes: number;
+  /** Set if parts were requested, and a change has one: the position up to which a reader gets without this entry. */
+  readonly previous?: TimedPosition | undefined;
 }
 
 export interface GroupChanges {
@@ -136,7 +140,7 @@ export const encodeChangesRequest = (request: ChangesRequest): Uint8Array => {
   to.varint(request.waitMs);
   to.varint(request.bytesMax);
   writeRanges(request.ranges, to);
-  const shared = request.expiries ? FLAG.expiries : 0;
+  const shared = (request.expiries ? FLAG.expiries : 0) | (request.parts ? FLAG.parts : 0);
   encodeList(request.groups, to, ({ group, after, confirm }) => {
     to.varint(group);
     to.u8(shared | (confirm ? FLAG.confirm : 0) | (after === undefined ? 0 : FLAG.hasPosition));
@@ -156,7 +160,7 @@ export const decodeChangesRequest = (bytes: Uint8Array): ChangesRequest => {
     return { step, caller, indexes: new Map(decodeList(from, () => [readDataGroup(from), from.varint()] as const)) };
   }
   const readTexts = (): string[] => decodeList(from, () => keyText(from.blob()));
-  let expiries = false;
+  let shared = 0;
   const request: ReadRequest = {
     step,
     caller,
@@ -166,13 +170,14 @@ export const decodeChangesRequest = (bytes: Uint8Array): ChangesRequest => {
     groups: decodeList(from, () => {
       const group = readDataGroup(from);
       const flags = from.u8();
-      expiries ||= (flags & FLAG.expiries) !== 0;
+      shared |= flags;
       const after = (flags & FLAG.hasPosition) === 0 ? undefined : decodeVersion(from);
       return { group, after, confirm: (flags & FLAG.confirm) !== 0 };
     }),
   };
   readTimes(from, requestedPositions(request));
-  return expiries ? { ...request, expiries } : request;
+  const withExpiries = shared & FLAG.expiries ? { ...request, expiries: true } : request;
+  return shared & FLAG.parts ? { ...withExpiries, parts: true } : withExpiries;
 };
 
 /** The response to `locate`. */
@@ -206,10 +211,30 @@ export const encodeGroupChanges = (results: readonly GroupChanges[]): Uint8Array
     ({ isCurrent, areExpiriesLate }) =>
       (isCurrent ? RESULT_FLAG.current : 0) | (areExpiriesLate ? RESULT_FLAG.late : 0),
   );
-  const hasFlags = flags.some((each) => each !== 0);
+  const hasParts = results.some(({ entries }) => entries.some(({ previous }) => previous !== undefined));
+  const hasFlags = hasParts || flags.some((each) => each !== 0);
   writeTimes(returnedPositions(results), to, !hasFlags);
   if (hasFlags) for (const each of flags) to.u8(each);
+  if (hasParts) for (const { entries } of results) for (const entry of entries) writeEntryParts(entry, to);
   return to.view();
+};
+
+const writeEntryParts = ({ previous, changes }: ChangedEntry, to: ByteWriter): void => {
+  to.u8(previous === undefined ? 0 : 1);
+  if (previous === undefined) return;
+  encodeVersion(previous, to);
+  to.varint(previous.timeMs ?? 0);
+  encodeParts(changes, to);
+};
+
+/** Completes an entry that has just been decoded. */
+const readEntryParts = (
+  from: ByteReader,
+  entry: Pick<ChangedEntry, 'changes'> & { previous?: TimedPosition | undefined },
+): void => {
+  if (from.u8() === 0) return;
+  entry.previous = { term: from.varint(), index: from.varint(), timeMs: from.varint() || undefined };
+  decodeParts(from, entry.changes);
 };
 
 /** Keys and values are views of `bytes`. @throws RangeError */
@@ -230,10 +255,12 @@ export const decodeGroupChanges = (bytes: Uint8Array): GroupChanges[] => {
   }));
   readTimes(from, returnedPositions(results));
   if (from.remaining === 0) return results;
-  return results.map(({ group, status, position, appliedIndex, entries }) => {
+  const flagged = results.map(({ group, status, position, appliedIndex, entries }) => {
     const flags = from.u8();
     const isCurrent = (flags & RESULT_FLAG.current) !== 0;
     const areExpiriesLate = (flags & RESULT_FLAG.late) !== 0;
     return { group, status, position, appliedIndex, entries, isCurrent, areExpiriesLate };
   });
+  if (from.remaining > 0) for (const { entries } of results) for (const entry of entries) readEntryParts(from, entry);
+  return flagged;
 };

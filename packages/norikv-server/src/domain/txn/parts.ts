@@ -2,8 +2,11 @@
 // those rules needs a new entry format (docs/formats/log-entry.md).
 import { LIMITS } from 'norikv-protocol';
 import type { GroupId } from '../cluster/groups.js';
+import { counterText } from '../kv/counter.js';
+import { NO_VALUE } from '../kv/read.js';
 import type { Txn, TxnCheck, TxnError, TxnFailure, TxnSuccess, TxnVerdict, TxnWrite } from '../kv/txn.js';
-import type { PartResult, TxnLayout } from './step.js';
+import type { Change } from '../watch/change.js';
+import type { PartResult, TxnLayout, Vote } from './step.js';
 
 export interface TxnPart {
   readonly group: GroupId;
@@ -107,4 +110,36 @@ export const mergeResults = (layout: TxnLayout, results: readonly PartResult[]):
   const reads = results.map(({ verdict }) => (verdict as TxnSuccess).reads);
   const writes = results.map(({ verdict }) => (verdict as TxnSuccess).writes);
   return { ok: true, reads: interleave(layout.reads, reads), writes: interleave(layout.writes, writes) };
+};
+
+/** Whether all votes are for a transaction, and it writes in more than one group. @param own the home's part */
+export const writesInSeveralGroups = (home: GroupId, votes: readonly Vote[], own: Txn): boolean => {
+  let writer = own.writes.length > 0 ? home : undefined;
+  let isSpread = false;
+  for (const { group, verdict } of votes) {
+    if (!verdict.ok) return false;
+    if (verdict.writes.length === 0) continue;
+    writer ??= group;
+    isSpread ||= writer !== group;
+  }
+  return isSpread;
+};
+
+/** What a successful part changes. @param touched the values of its touches. Default: empty, as for a watch */
+export const changesOfPart = (
+  { writes }: Txn,
+  success: TxnSuccess,
+  touched?: ReadonlyMap<TxnWrite, Uint8Array>,
+): Change[] => {
+  const changes: Change[] = [];
+  for (const [at, write] of writes.entries()) {
+    const { kind, key } = write;
+    const { version, deleted, value, expiresAtMs } = success.writes[at]!;
+    if (write.kind === 'put') changes.push({ kind: 'put', key, value: write.value, version, expiresAtMs });
+    else if (kind === 'increment') changes.push({ kind: 'put', key, value: counterText(value), version, expiresAtMs });
+    else if (kind === 'touch' || deleted) {
+      changes.push({ kind, key, value: touched?.get(write) ?? NO_VALUE, version, expiresAtMs });
+    }
+  }
+  return changes;
 };

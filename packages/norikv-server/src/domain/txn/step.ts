@@ -7,6 +7,7 @@ import { decodeList, encodeList } from '../codec/lists.js';
 import type { TxnVerdict } from '../kv/txn.js';
 import { decodeTag, decodeVerdict, encodeVerdict } from '../kv/txn-codec.js';
 import type { Version } from '../kv/version.js';
+import { type Change, decodeChange, encodeChange } from '../watch/change.js';
 
 /** One try to commit a transaction. Only the leader of `home` in `term` can decide it. */
 export interface AttemptId {
@@ -50,6 +51,8 @@ export interface DecideStep {
   readonly attempt: AttemptId;
   readonly layout: TxnLayout;
   readonly votes: readonly Vote[];
+  /** For each vote, what its resolve will change. Only watches use these copies. They need entry format 8. */
+  readonly changes?: readonly (readonly Change[])[] | undefined;
 }
 
 /** Applies or discards a prepared part, and unlocks its keys. */
@@ -59,6 +62,8 @@ export interface ResolveStep {
   /** The index of the prepare's entry. 0, only in an abort: any prepare of the attempt. */
   readonly index: number;
   readonly commits: boolean;
+  /** The index of the decision in the home's log, if that has the part's changes. It needs entry format 8. */
+  readonly decisionIndex?: number | undefined;
 }
 
 /** Deletes commit records whose participants have all resolved. */
@@ -70,10 +75,27 @@ export interface ForgetStep {
 export type TxnStep = PrepareStep | DecideStep | ResolveStep | ForgetStep;
 
 /** The positions are stored, so only append. */
-const KINDS = ['prepare', 'decide', 'resolve', 'forget', 'sharing_prepare'] as const;
+const KINDS = [
+  'prepare',
+  'decide',
+  'resolve',
+  'forget',
+  'sharing_prepare',
+  'copying_decide',
+  'copied_resolve',
+] as const;
 
 export const takesSharedLocks = (step: TxnStep | undefined): boolean =>
   step?.kind === 'prepare' && step.shares === true;
+
+/** Whether a step is a decision with changes, or the resolve of one. */
+export const hasCopies = (step: TxnStep | undefined): boolean =>
+  step?.kind === 'decide' ? step.changes !== undefined : step?.kind === 'resolve' && step.decisionIndex !== undefined;
+
+const storedKindOf = (step: TxnStep): (typeof KINDS)[number] => {
+  if (hasCopies(step)) return step.kind === 'decide' ? 'copying_decide' : 'copied_resolve';
+  return takesSharedLocks(step) ? 'sharing_prepare' : step.kind;
+};
 
 /** Lets an attempt index a map. */
 export const nameOf = ({ home, term, counter }: AttemptId): string => `${home}.${term}.${counter}`;
@@ -120,7 +142,7 @@ const encodeNumber = (value: number, to: ByteWriter): void => to.varint(value);
 const decodeNumber = (from: ByteReader): number => from.varint();
 
 export const encodeStep = (step: TxnStep, to: ByteWriter): void => {
-  to.u8(KINDS.indexOf(takesSharedLocks(step) ? 'sharing_prepare' : step.kind));
+  to.u8(KINDS.indexOf(storedKindOf(step)));
   if (step.kind === 'forget') {
     encodeList(step.attempts, to, encodeAttempt);
     return;
@@ -128,11 +150,13 @@ export const encodeStep = (step: TxnStep, to: ByteWriter): void => {
   encodeAttempt(step.attempt, to);
   if (step.kind === 'resolve') {
     to.varint(step.index);
-    to.u8(step.commits ? 1 : 0);
+    if (step.decisionIndex === undefined) to.u8(step.commits ? 1 : 0);
+    else to.varint(step.decisionIndex);
   } else if (step.kind === 'decide') {
     const { checks, reads, writes } = step.layout;
     for (const parts of [checks, reads, writes]) encodeList(parts, to, encodeNumber);
     encodeList(step.votes, to, encodeVote);
+    for (const changes of step.changes ?? []) encodeList(changes, to, encodeChange);
   }
 };
 
@@ -144,8 +168,14 @@ export const decodeStep = (from: ByteReader): TxnStep => {
   if (kind === 'prepare') return { kind, attempt };
   if (kind === 'sharing_prepare') return { kind: 'prepare', attempt, shares: true };
   if (kind === 'resolve') return { kind, attempt, index: from.varint(), commits: decodeTag(from, 1, 'decision') === 1 };
+  if (kind === 'copied_resolve') {
+    return { kind: 'resolve', attempt, index: from.varint(), commits: true, decisionIndex: from.varint() };
+  }
   const checks = decodeList(from, decodeNumber);
   const reads = decodeList(from, decodeNumber);
   const writes = decodeList(from, decodeNumber);
-  return { kind, attempt, layout: { checks, reads, writes }, votes: decodeList(from, decodeVote) };
+  const layout = { checks, reads, writes };
+  const votes = decodeList(from, decodeVote);
+  if (kind === 'decide') return { kind, attempt, layout, votes };
+  return { kind: 'decide', attempt, layout, votes, changes: votes.map(() => decodeList(from, decodeChange)) };
 };

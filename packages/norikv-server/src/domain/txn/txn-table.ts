@@ -41,6 +41,8 @@ export interface CommitRecord {
   readonly attempt: AttemptId;
   /** Those with writes. */
   readonly prepares: readonly PreparePosition[];
+  /** Only if the decision has the participants' changes. The resolves repeat it. */
+  readonly decisionIndex?: number | undefined;
 }
 
 export const partBytes = ({ keys, writes }: PreparedPart): number => {
@@ -210,16 +212,17 @@ export class TxnTable {
   }
 
   /** Appends the table, as part of the group's applied state (docs/formats/applied-state.md). */
-  encode(to: ByteWriter): void {
+  encode(to: ByteWriter, withDecisions = false): void {
     encodeList([...this.#parts.values()], to, this.#sharers.size > 0 ? encodeSharingPart : encodePart);
-    encodeList([...this.#records.values()], to, encodeRecord);
+    encodeList([...this.#records.values()], to, withDecisions ? encodeIndexedRecord : encodeRecord);
   }
 
   /** @throws RangeError if the bytes are not what {@link TxnTable.encode} writes */
-  static decode(from: ByteReader, hasSharedLocks: boolean): TxnTable {
+  static decode(from: ByteReader, hasSharedLocks: boolean, withDecisions = false): TxnTable {
     const table = new TxnTable();
     for (const part of decodeList(from, hasSharedLocks ? decodeSharingPart : decodePart)) table.#insertPart(part);
-    for (const record of decodeList(from, decodeRecord)) table.#insertRecord(record);
+    for (const record of decodeList(from, withDecisions ? decodeIndexedRecord : decodeRecord))
+      table.#insertRecord(record);
     return table;
   }
 }
@@ -302,4 +305,14 @@ const encodeRecord = ({ attempt, prepares }: CommitRecord, to: ByteWriter): void
 const decodeRecord = (from: ByteReader): CommitRecord => ({
   attempt: decodeAttempt(from),
   prepares: decodeList(from, decodePosition),
+});
+
+const encodeIndexedRecord = (record: CommitRecord, to: ByteWriter): void => {
+  encodeRecord(record, to);
+  to.varint(record.decisionIndex ?? 0);
+};
+
+const decodeIndexedRecord = (from: ByteReader): CommitRecord => ({
+  ...decodeRecord(from),
+  decisionIndex: from.varint() || undefined,
 });

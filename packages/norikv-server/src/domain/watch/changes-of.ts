@@ -3,6 +3,7 @@ import { keyText } from '../codec/byte-text.js';
 import type { Command } from '../kv/command.js';
 import { keepsTtl } from '../kv/txn.js';
 import type { Version } from '../kv/version.js';
+import type { DecideStep } from '../txn/step.js';
 import type { Change } from './change.js';
 import { type EffectRecord, type ExpiredKey, isSkipped, writesOf } from './effect-record.js';
 
@@ -24,7 +25,7 @@ const expiryOf = ({ key, version, expiresAtMs }: ExpiredKey): Change => ({
 
 /**
  * The expiries, then the changes in the order of the writes, and then those of the resolved parts, each at most one per
- * key. Keys and values are those of the arguments, not copies.
+ * key. The copies in the entry's decisions come last. Keys and values are views of the arguments.
  * @param record undefined if the entry has none
  * @throws RangeError if the record does not fit the entry
  */
@@ -56,7 +57,23 @@ export const changesOf = (entry: LoggedEntry, record: EffectRecord | undefined):
   }
   if (computedCount < (record?.computed.length ?? 0)) throw new RangeError('the effect record has too many effects');
   for (const change of record?.resolved ?? []) changes.push(change);
+  for (let at = 0; at < entry.commands.length; at++) {
+    const { step } = entry.commands[at]!;
+    if (step?.kind === 'decide' && !record?.uncommitted?.includes(at)) addCopies(step, entry.index, changes);
+  }
   return changes;
+};
+
+const addCopies = (
+  { attempt: { home }, votes, changes = [] }: DecideStep,
+  decisionIndex: number,
+  to: Change[],
+): void => {
+  for (const [at, copies] of changes.entries()) {
+    const part = { group: votes[at]!.group, prepareIndex: votes[at]!.index, home, decisionIndex, isCopy: true };
+    for (const { kind, key, value, version, expiresAtMs } of copies)
+      to.push({ kind, key, value, version, expiresAtMs, part });
+  }
 };
 
 /** The operations of an atomic batch whose key a later one writes again. A transaction writes each key once. */

@@ -8,7 +8,7 @@ import type { Command } from '../kv/command.js';
 import { counterText } from '../kv/counter.js';
 import type { WriteOperation } from '../kv/operation.js';
 import { keepsTtl, type TxnWrite } from '../kv/txn.js';
-import { type Change, decodeChange, encodeChange } from './change.js';
+import { type Change, decodeChange, decodeParts, encodeChange, encodeParts } from './change.js';
 
 /** The effect of an increment, a touch or a put that keeps the expiry, which depends on the key's earlier state. */
 export type ComputedEffect = Pick<Change, 'value' | 'version' | 'expiresAtMs'>;
@@ -27,11 +27,14 @@ export interface EffectRecord {
   readonly expired?: readonly ExpiredKey[];
   /** The writes of the prepared parts that the entry has committed. Absent if there are none. */
   readonly resolved?: readonly Change[];
+  /** The positions among the commands of the decisions that have changes, but committed nothing. Absent if none. */
+  readonly uncommitted?: readonly number[];
 }
 
 const FORMAT = 1;
 const FORMAT_WITH_EXPIRED = 2;
 const FORMAT_WITH_RESOLVED = 3;
+const FORMAT_WITH_PARTS = 4;
 const NO_BYTES = new Uint8Array(0);
 
 /** Those of a prepare do not count: they take effect in the entry of its resolve. */
@@ -59,10 +62,16 @@ export const effectRecordOf = (
   }
   const skipped: number[] = [];
   const computed: ComputedEffect[] = [];
+  let uncommitted: number[] | undefined;
   let position = 0;
   for (let i = 0; i < commands.length; i++) {
     const writes = writesOf(commands[i]!);
     const outcome = outcomes[i];
+    const { step } = commands[i]!;
+    if (step?.kind === 'decide' && step.changes !== undefined && !outcome?.verdict?.ok) {
+      uncommitted ??= [];
+      uncommitted.push(i);
+    }
     for (let j = 0; j < writes.length; j++, position++) {
       if (outcome?.status === 'done') {
         if (outcome.existed[j] === false) skipped.push(position);
@@ -77,8 +86,10 @@ export const effectRecordOf = (
       }
     }
   }
-  if (resolved !== undefined)
-    return { timeMs, skipped: bitmapOf(skipped), computed, ...(expired && { expired }), resolved };
+  if (resolved !== undefined || uncommitted !== undefined) {
+    const lists = { ...(expired && { expired }), ...(resolved && { resolved }), ...(uncommitted && { uncommitted }) };
+    return { timeMs, skipped: bitmapOf(skipped), computed, ...lists };
+  }
   if (expired !== undefined) return { timeMs, skipped: bitmapOf(skipped), computed, expired };
   const needsTime = timeMs !== entryTimeMs && commands.some(hasPutWithTtl);
   if (skipped.length === 0 && computed.length === 0 && !needsTime) return undefined;
@@ -123,16 +134,26 @@ const decodeEffects = (from: ByteReader): ComputedEffect[] => {
   return effects;
 };
 
-export const encodeEffectRecord = ({ timeMs, skipped, computed, expired, resolved }: EffectRecord): Uint8Array => {
+const formatOf = ({ expired, resolved, uncommitted }: EffectRecord): number => {
+  if (uncommitted !== undefined || resolved?.some(({ part }) => part !== undefined)) return FORMAT_WITH_PARTS;
+  return resolved !== undefined ? FORMAT_WITH_RESOLVED : expired !== undefined ? FORMAT_WITH_EXPIRED : FORMAT;
+};
+
+export const encodeEffectRecord = (record: EffectRecord): Uint8Array => {
+  const { timeMs, skipped, computed, expired, resolved = [], uncommitted = [] } = record;
   scratch.reset();
-  const format = resolved !== undefined ? FORMAT_WITH_RESOLVED : expired !== undefined ? FORMAT_WITH_EXPIRED : FORMAT;
+  const format = formatOf(record);
   scratch.u8(format);
   scratch.varint(timeMs);
   scratch.blob(skipped);
   scratch.varint(computed.length);
   for (const effect of computed) encodeEffect(effect.value, effect);
   if (format !== FORMAT) encodeList(expired ?? [], scratch, (effect) => encodeEffect(effect.key, effect));
-  if (resolved !== undefined) encodeList(resolved, scratch, encodeChange);
+  if (format >= FORMAT_WITH_RESOLVED) encodeList(resolved, scratch, encodeChange);
+  if (format === FORMAT_WITH_PARTS) {
+    encodeParts(resolved, scratch);
+    encodeList(uncommitted, scratch, (position) => scratch.varint(position));
+  }
   return scratch.view().slice();
 };
 
@@ -143,15 +164,22 @@ export const encodeEffectRecord = ({ timeMs, skipped, computed, expired, resolve
 export const decodeEffectRecord = (bytes: Uint8Array): EffectRecord => {
   const from = new ByteReader(bytes);
   const format = from.u8();
-  if (format < FORMAT || format > FORMAT_WITH_RESOLVED) {
+  if (format < FORMAT || format > FORMAT_WITH_PARTS) {
     throw new RangeError(`effect record format ${format} is not known`);
   }
   const record = { timeMs: from.varint(), skipped: from.blob(), computed: decodeEffects(from) };
   const effects = format === FORMAT ? [] : decodeEffects(from);
-  const resolved = format === FORMAT_WITH_RESOLVED ? decodeList(from, decodeChange) : undefined;
+  const resolved = format >= FORMAT_WITH_RESOLVED ? decodeList(from, decodeChange) : undefined;
+  if (format === FORMAT_WITH_PARTS) decodeParts(from, resolved!);
+  const uncommitted = format === FORMAT_WITH_PARTS ? decodeList(from, () => from.varint()) : [];
   if (from.remaining > 0) throw new RangeError('an effect record has trailing bytes');
   if (format === FORMAT) return record;
   const expired = effects.map(({ value, version, expiresAtMs }) => ({ key: value, version, expiresAtMs }));
   if (resolved === undefined) return { ...record, expired };
-  return { ...record, ...(expired.length > 0 && { expired }), resolved };
+  return {
+    ...record,
+    ...(expired.length > 0 && { expired }),
+    resolved,
+    ...(uncommitted.length > 0 && { uncommitted }),
+  };
 };

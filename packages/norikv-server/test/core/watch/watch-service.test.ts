@@ -33,6 +33,7 @@ test('counts the open watches, and refuses those beyond the limit until one is c
     hasOutdatedUsers: () => false,
     operations: { get: unused, scan: unused },
     refusal: unused,
+    featureLevel: unused,
     quorum: new QuorumSignal(),
     clock: new VirtualClock(),
     meter,

@@ -1,5 +1,5 @@
-// Entry formats 5 and 6, applied state formats 7 and 8, and effect record format 3. NORI_UPDATE_GOLDEN=cross-group or
-// shared-locks writes that golden file if it is missing.
+// Entry formats 5, 6 and 8, applied state formats 7, 8 and 11, and effect record formats 3 and 4.
+// NORI_UPDATE_GOLDEN=cross-group, shared-locks or copies writes that golden file if it is missing.
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { Rng, roundsFromEnv, seedFromEnv } from 'nori-testkit';
 import { expect, test } from 'vitest';
@@ -9,8 +9,15 @@ import { asGroupId } from '../../../src/domain/cluster/groups.js';
 import { ByteWriter } from '../../../src/domain/codec/byte-writer.js';
 import { toHex } from '../../../src/domain/codec/hex.js';
 import { MULTI_SHARD_LIMITS } from '../../../src/domain/dedup/dedup-limits.js';
-import { type Command, encodeCommands, SHARED_LOCKS_FORMAT, STEP_FORMAT } from '../../../src/domain/kv/command.js';
-import type { TxnStep } from '../../../src/domain/txn/step.js';
+import {
+  COPIES_FORMAT,
+  type Command,
+  encodeCommands,
+  SHARED_LOCKS_FORMAT,
+  STEP_FORMAT,
+} from '../../../src/domain/kv/command.js';
+import { decodeGroupChanges, encodeGroupChanges } from '../../../src/domain/peer-calls/read-changes.js';
+import { hasCopies, type TxnStep } from '../../../src/domain/txn/step.js';
 import { changesOf } from '../../../src/domain/watch/changes-of.js';
 import { decodeEffectRecord, type EffectRecord, encodeEffectRecord } from '../../../src/domain/watch/effect-record.js';
 import { text, utf8 } from '../../core/fixture.js';
@@ -75,7 +82,8 @@ const encoded = (encode: (to: ByteWriter) => void): Uint8Array => {
 const entryOf = (commands: readonly Command[], timeMs: number): Uint8Array =>
   encoded((to) => {
     to.varint(timeMs);
-    encodeCommands(commands, to, commands.some(({ step }) => step?.shares) ? SHARED_LOCKS_FORMAT : STEP_FORMAT);
+    const format = commands.some(({ step }) => step?.shares) ? SHARED_LOCKS_FORMAT : STEP_FORMAT;
+    encodeCommands(commands, to, commands.some(({ step }) => hasCopies(step)) ? COPIES_FORMAT : format);
   });
 
 const stateOf = (machine: GroupStateMachine): Uint8Array => encoded((to) => machine.encodeAppliedState(to));
@@ -182,6 +190,59 @@ test('reads and writes the golden entries, applied state and effect record', () 
     { kind: 'put', key: utf8('n'), value: utf8('2'), version, expiresAtMs: 0 },
     { kind: 'touch', key: utf8('old 2'), value: utf8(''), version: OLD, expiresAtMs: 0 },
   ]);
+});
+
+const COPY = { kind: 'put', key: utf8('c'), value: utf8('-1'), version: WRITTEN.version, expiresAtMs: 0 } as const;
+const decisionOf = (counter: number, parts: TxnParts, changes?: (typeof COPY)[][]): Command => ({
+  ...commandOf({ ...OPENING[1].step, attempt: { ...OWN, counter }, ...(changes && { changes }) }, parts),
+  identity: undefined,
+});
+/** A decision that its home rejects, one that commits, and the resolve of a part that another home has copied. */
+const COPYING = [
+  decisionOf(2, { writes: [touchOf('absent')] }, [[{ ...COPY, key: utf8('rejected') }]]),
+  decisionOf(3, { writes: [incrementOf('o')] }, [[COPY]]),
+  commandOf({ kind: 'resolve', attempt: REMOTE, index: 1, commits: true, decisionIndex: 900 }),
+];
+
+test('reads and writes the golden entry, applied state, effect record and response with copies (rule 32)', () => {
+  const machine = prepared();
+  const position = { term: 3, index: 2, timeMs: TIME_MS + 1 };
+  const entry = entryOf(COPYING, position.timeMs);
+  const { record } = apply(machine, entry);
+  const changes = changesOf({ ...position, commands: COPYING }, record);
+  const entries = [{ ...position, changes, previous: { term: 3, index: 1, timeMs: TIME_MS } }];
+  const results = [{ group: GROUP, status: 'ok', position, appliedIndex: 2, entries }];
+  const samples = {
+    entry,
+    state: stateOf(machine),
+    record: encodeEffectRecord(record),
+    response: encodeGroupChanges(results),
+  };
+  const [goldenEntry, state, goldenRecord, response] = goldenOf('copies', samples);
+  expect([goldenEntry[6], state[0], goldenRecord[0]]).toEqual([8, 11, 4]);
+  expect(decodeEntry({ group: GROUP, ...OLD }, goldenEntry).commands).toEqual(COPYING);
+  const { txns, logsCopies } = GroupStateMachine.fromAppliedState(GROUP, state);
+  expect([logsCopies, ...[...txns.records.values()].map(({ decisionIndex }) => decisionIndex)]).toEqual([
+    true,
+    undefined,
+    2,
+  ]);
+  const resolved = { group: GROUP, prepareIndex: 1, home: REMOTE.home, decisionIndex: 900, isCopy: false };
+  expect(changesOf({ ...position, commands: COPYING }, decodeEffectRecord(goldenRecord))).toEqual(changes);
+  expect(changes.map(({ key, part }) => [text(key), part])).toEqual([
+    ['o', undefined],
+    ...['a', 'old 1', 'n', 'old 2'].map((key) => [key, resolved]),
+    ['c', { group: VOTE.group, prepareIndex: VOTE.index, home: GROUP, decisionIndex: 2, isCopy: true }],
+  ]);
+  expect(decodeGroupChanges(response)).toMatchObject(results);
+});
+
+test('after format 8, a decision without copies is void if it writes in several groups (rule 32)', () => {
+  const machine = prepared();
+  apply(machine, entryOf(COPYING, TIME_MS));
+  const late = [decisionOf(4, { writes: [incrementOf('p')] }), decisionOf(5, {})];
+  late[1].step.layout = { checks: [], reads: [0], writes: [0] };
+  expect(apply(machine, entryOf(late, TIME_MS)).results).toMatchObject(['void', { verdict: { ok: true } }]);
 });
 
 test('a decision outside its term is void, and stores nothing', () => {

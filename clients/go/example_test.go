@@ -31,6 +31,9 @@ func ExampleClient_Watch() {
 		if err != nil {
 			log.Fatal(err)
 		}
+		if batch.Reset {
+			fmt.Println("discard all keys")
+		}
 		for _, change := range batch.Changes {
 			fmt.Printf("%s %s %s\n", change.Kind, change.Key, change.Value)
 		}

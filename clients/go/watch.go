@@ -25,7 +25,7 @@ type WatchRequest struct {
 	Keys, Prefixes []string
 	// Initial delivers the existing keys first, as puts. It is ignored if Cursor is set.
 	Initial bool
-	// Cursor resumes after the batch that had this cursor. Keys and Prefixes must be the same as then.
+	// Cursor continues after the batch that had this Cursor or Resume. Keys and Prefixes must be the same as then.
 	Cursor string
 	// ProgressInterval is how often an idle stream proves that it is alive: from 200ms to 1 minute. 0 means 5 seconds.
 	ProgressInterval time.Duration
@@ -47,6 +47,8 @@ type WatchBatch struct {
 	Reset bool
 	// UnreachableGroups is the number of Raft groups whose changes are delayed, because they have no reachable leader.
 	UnreachableGroups int
+	// Resume is the position within the initial state, in place of Cursor. Pass it as [WatchRequest.Cursor] to continue.
+	Resume string
 }
 
 // Change is a change of one key. Only a put has a Value.
@@ -78,6 +80,9 @@ var changeKinds = [256]ChangeKind{1: ChangePut, 2: ChangeDelete, 3: ChangeTouch,
 //	for batch, err := range db.Watch(ctx, norikv.WatchRequest{Prefixes: []string{"config:"}, Initial: true}) {
 //		if err != nil {
 //			return err
+//		}
+//		if batch.Reset {
+//			fmt.Println("discard all keys")
 //		}
 //		for _, change := range batch.Changes {
 //			fmt.Println(change.Kind, change.Key)
@@ -171,5 +176,8 @@ func batchOf(response *norikvpb.WatchResponse, withExpiries bool) (WatchBatch, *
 		}
 		changes = append(changes, change)
 	}
-	return WatchBatch{changes, response.Cursor, response.Synced, response.Reset_, int(response.UnreachableGroups)}, nil
+	return WatchBatch{
+		Changes: changes, Cursor: response.Cursor, Resume: response.Resume, Synced: response.Synced,
+		Reset: response.Reset_, UnreachableGroups: int(response.UnreachableGroups),
+	}, nil
 }

@@ -43,8 +43,8 @@ var (
 // Before the first batch, a silent node may be frozen or only busy, and the deadline leaves no time to start over. So
 // the first silent stream stays open beside the later ones, and the watcher continues with whichever responds first.
 //
-// Invariant: request.Cursor is the cursor of the last batch that was yielded, so a new stream neither skips nor repeats
-// a change.
+// Invariant: request.Cursor is the Cursor or Resume of the last batch that was yielded, so a new stream neither skips
+// nor repeats a change.
 type watcher struct {
 	client  *core
 	request *norikvpb.WatchRequest
@@ -87,13 +87,16 @@ func (w *watcher) run(ctx context.Context) error {
 		}
 		isUnauthenticated := failure.Code == ErrUnauthenticated
 		isTransient := (w.last != nil && w.mismatch.covers(failure)) || failure.isTransient()
-		if !isTransient && (!isUnauthenticated || w.wasUnauthenticated) {
+		if failure.Code == ErrCompacted && w.request.Cursor != "" && w.last != nil && w.last.Cursor == "" {
+			// A node of 0.7.0 refuses a Resume.
+			w.request.Cursor, w.last.Resume = "", ""
+		} else if !isTransient && (!isUnauthenticated || w.wasUnauthenticated) {
 			return failure
 		}
 		w.wasUnauthenticated = isUnauthenticated
 		if w.isConnected {
 			w.isConnected = false
-			if !w.deliver(WatchBatch{Cursor: w.request.Cursor}) {
+			if !w.deliver(WatchBatch{Cursor: w.last.Cursor, Resume: w.last.Resume}) {
 				return nil
 			}
 		}
@@ -178,7 +181,7 @@ func (w *watcher) stream(ctx context.Context) (failure *Error) {
 }
 
 // register lets the node's monitor end the stream if the node is frozen, or with nil stops that. A stream that is not
-// synced yet may only be slow, and its initial state would start over.
+// synced yet may only be slow, and its initial state may have to start over.
 func (w *watcher) register(end context.CancelCauseFunc) {
 	w.client.mu.Lock()
 	defer w.client.mu.Unlock()
@@ -240,7 +243,7 @@ func (w *watcher) received(batch WatchBatch) bool {
 	if w.last == nil {
 		w.firstBatch.Stop()
 		w.last = new(WatchBatch)
-	} else if len(batch.Changes) == 0 && !batch.Reset && batch.Cursor == w.last.Cursor &&
+	} else if len(batch.Changes) == 0 && !batch.Reset && batch.Cursor == w.last.Cursor && batch.Resume == w.last.Resume &&
 		batch.Synced == w.last.Synced && batch.UnreachableGroups == w.last.UnreachableGroups {
 		return true
 	}
@@ -250,7 +253,11 @@ func (w *watcher) received(batch WatchBatch) bool {
 func (w *watcher) deliver(batch WatchBatch) bool {
 	*w.last = batch
 	w.last.Changes = nil
-	w.request.Cursor = cmp.Or(batch.Cursor, w.request.Cursor)
+	if position := cmp.Or(batch.Cursor, batch.Resume); position != "" || batch.Reset {
+		w.request.Cursor = position
+	}
+	// A consumer that has passed a Resume need not have set Initial.
+	w.request.Initial = w.request.Initial || batch.Cursor == ""
 	return w.yield(batch, nil)
 }
 

@@ -294,7 +294,7 @@ def watched(batch: norikv.WatchBatch) -> Request:
         | versioned(each)
         for each in batch.changes
     ]
-    state = present(cursor=batch.cursor, synced=batch.synced, reset=batch.reset)
+    state = present(cursor=batch.cursor, resume=batch.resume, synced=batch.synced, reset=batch.reset)
     return {"changes": changes, **state, "unreachableGroups": batch.unreachable_groups}
 
 

@@ -16,6 +16,7 @@ export interface Change extends Entry {
 export interface Batch {
   readonly changes: readonly Change[];
   readonly cursor?: string;
+  readonly resume?: string;
   readonly synced: boolean;
   readonly reset: boolean;
   readonly unreachableGroups: number;

@@ -70,7 +70,8 @@ test('every recipe prints its documented output', { timeout: 120_000 }, async ()
   expect(recipes).not.toEqual([]);
   const node = await NodeProcess.start(join(scratch, 'recipes-data'));
   try {
-    for (const recipe of recipes) {
+    // test/clients/sqlite-recipe.release.test.ts runs the one in Python.
+    for (const recipe of recipes.filter((each) => !each.startsWith('A copy in SQLite'))) {
       const [title] = recipe.split('\n');
       const [code, output] = firstExample(recipe);
       const program = frame.replace(NODE_ADDRESS, node.rpc).replace('// The recipe goes here.', () => code);

@@ -74,5 +74,8 @@ func useWatch(db *norikv.Client, r request) (response, error) {
 	if batch.Cursor != "" {
 		result["cursor"] = batch.Cursor
 	}
+	if batch.Resume != "" {
+		result["resume"] = batch.Resume
+	}
 	return result, nil
 }

@@ -209,6 +209,7 @@ final class CoordinationRequests {
     var json = new JsonObject();
     json.add("changes", changes);
     batch.cursor().ifPresent(cursor -> json.addProperty("cursor", cursor));
+    batch.resume().ifPresent(resume -> json.addProperty("resume", resume));
     json.addProperty("synced", batch.isSynced());
     json.addProperty("reset", batch.isReset());
     json.addProperty("unreachableGroups", batch.unreachableGroups());

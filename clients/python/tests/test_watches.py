@@ -21,7 +21,7 @@ class WatchesTest(unittest.TestCase):
 
     def open(self) -> tuple[norikv.Watch, FakeWatch]:
         watch = self.db.watch("a", progress_interval=60)
-        self.assertEqual(next(watch), ([], "start", True, False, 0))
+        self.assertEqual(next(watch), norikv.WatchBatch([], "start", True, False, 0))
         return watch, self.node.watches.get(timeout=60)
 
     def test_a_watch_resumes_with_a_fresh_token_and_ends_with_the_error_of_the_node(self) -> None:
@@ -30,7 +30,7 @@ class WatchesTest(unittest.TestCase):
         self.assertEqual(next(watch).changes, [("put", b"a", b"1", (1, 1), None)])
         self.node.token = "new"
         served.fail("UNAUTHENTICATED")
-        self.assertEqual(next(watch), ([], "one", False, False, 0))
+        self.assertEqual(next(watch), norikv.WatchBatch([], "one", False, False, 0))
         served = self.node.watches.get(timeout=60)
         self.assertEqual(served.request.cursor, "one")
         served.fail("COMPACTED")

@@ -121,6 +121,22 @@ export const WATCHES: readonly CoordinationCase[] = [
     },
   },
   {
+    name: 'another watch continues an initial state from its resume',
+    async run({ db }) {
+      await Promise.all(['a', 'b'].map((key) => db.put(key, key)));
+      const first = await db.watch({ ...ALL, initial: true });
+      const { resume } = (await first.until(({ changes }) => changes.length > 0)).at(-1)!;
+      await first.close();
+      await db.call({ op: 'delete', key: 'a' });
+      const second = await db.watch({ ...ALL, cursor: resume });
+      const batches = await second.until(({ cursor }) => cursor !== undefined);
+      expect(batches.filter(({ reset }) => reset)).toEqual([]);
+      const changes = [...first.changes, ...second.changes].map(({ kind, key }) => `${kind} ${key}`);
+      expect(changes).toEqual(['put a', 'put b', 'delete a']);
+      await second.close();
+    },
+  },
+  {
     name: 'an empty initial state has a reset and a cursor',
     async run({ db }) {
       const watch = await db.watch({ keys: ['none'], initial: true });

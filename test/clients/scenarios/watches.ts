@@ -2,6 +2,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect } from 'vitest';
 import type { Change } from '../../../packages/norikv-server/src/domain/watch/change.js';
+import type { ChangeBatch } from '../../../packages/norikv-server/src/ports/change-feed.js';
 import type { Reaction } from '../scripted-cluster.js';
 import { change } from '../scripted-watches.js';
 import { type Batch, Session, type Watch } from '../session.js';
@@ -140,7 +141,56 @@ export const WATCH_FAULTS: readonly Scenario[] = [
     },
   },
   {
-    name: 'an interrupted initial state starts over',
+    name: 'an interrupted initial state continues from its last resume, which is never reported as a cursor',
+    async run(fixture) {
+      const { watches, db } = await connected(fixture, 2);
+      const responses: Record<string, Partial<ChangeBatch>[]> = {
+        '': [{ changes: [change('a')], reset: true, resume: 'a' }, { resume: 'past a' }],
+        'past a': [{ changes: [change('b')], cursor: 'complete' }],
+      };
+      watches.script = ({ feed }) => {
+        for (const response of responses[feed.query.cursor] ?? []) feed.push({ synced: false, ...response });
+        return 'ignore';
+      };
+      const watch = await db.watch({ ...PATIENT, initial: true });
+      await watch.until(({ resume }) => resume === 'past a');
+      watches.end('UNAVAILABLE');
+      await watch.through('b');
+      expect(
+        watch.batches.map(({ changes, cursor, resume, reset }) => [keysOf(changes), cursor, resume, reset]),
+      ).toEqual([
+        [['a'], undefined, 'a', true],
+        [[], undefined, 'past a', false],
+        [[], undefined, 'past a', false],
+        [['b'], 'complete', undefined, false],
+      ]);
+    },
+  },
+  ...(
+    [
+      ['a reset has voided its resume', { reset: true }],
+      ['a node of 0.7.0 refuses its resume', { resume: 'later' }],
+    ] as const
+  ).map(
+    ([why, response]): Scenario => ({
+      name: `a saved initial state starts over, also without initial, if ${why}`,
+      async run(fixture) {
+        const { watches, db } = await connected(fixture, 2);
+        watches.publish(change('a'));
+        watches.script = ({ feed }) => {
+          feed.push({ synced: false, ...response });
+          return 'ignore';
+        };
+        const watch = await db.started({ ...PATIENT, cursor: 'saved' });
+        watches.script = ({ feed }) => (feed.query.cursor === '' ? 'serve' : 'COMPACTED');
+        watches.end('UNAVAILABLE');
+        const batches = await watch.until(({ cursor }) => cursor !== undefined);
+        expect(batches.at(-1)).toMatchObject({ reset: true, changes: [{ key: 'a' }] });
+      },
+    }),
+  ),
+  {
+    name: 'an interrupted initial state without a resume starts over',
     async run(fixture) {
       const { watches, db } = await connected(fixture, 2);
       watches.publish(change('a'), change('b'));

@@ -57,6 +57,8 @@ class WatchBatch(NamedTuple):
     """The initial state starts, or starts over, with this batch: discard what you have."""
     unreachable_groups: int
     """The number of Raft groups whose changes are delayed."""
+    resume: Optional[str] = None
+    """The position within the initial state, in place of ``cursor``. Pass it as ``cursor`` to continue."""
 
 
 def watch_request(
@@ -113,4 +115,5 @@ def read_batch(response: Any) -> WatchBatch:
         for kind, key, value, term, index, expiry_ms in zip(*columns, response.expiries_ms or repeat(0))
         if kind in _KINDS
     ]
-    return WatchBatch(changes, response.cursor or None, response.synced, response.reset, response.unreachable_groups)
+    cursor, resume = response.cursor or None, response.resume or None
+    return WatchBatch(changes, cursor, response.synced, response.reset, response.unreachable_groups, resume)

@@ -46,7 +46,7 @@ class _Slow(NamedTuple):
 class Feed(Task):
     """Supplies the batches of one watch.
 
-    1. Connect to a node other than the last one, with the cursor of the last batch.
+    1. Connect to a node other than the last one, with the ``cursor`` or ``resume`` of the last batch.
     2. Read a response whenever the queue has room, and queue it unless it says nothing new.
     3. If the stream ends or is silent, queue one batch that is not synced, back off, and connect again.
 
@@ -156,7 +156,10 @@ class Feed(Task):
         while True:
             failure = yield from (self._attempt() if slow is None else self._use(*slow))
             slow = None
-            if self._is_final(failure):
+            if failure.code == "COMPACTED" and self._request.cursor and self._last and self._last.cursor is None:
+                # A node of 0.7.0 refuses a `resume`.
+                self._request.cursor = ""
+            elif self._is_final(failure):
                 raise copy_error(failure)
             if self._failures == 0:
                 self._interrupt()
@@ -223,7 +226,7 @@ class Feed(Task):
             while (response := stream.read()) is None:
                 if (failure := stream.failure()) is not None:
                     return failure
-                # Before it is synced, the stream may only be slow, and its initial state would start over.
+                # Before it is synced, the stream may only be slow, and its initial state may have to start over.
                 if was_synced and self._streams.should_leave(stream.link):
                     stream.close(retires=True)
                     return error("UNAVAILABLE", f"{self._tried[-1]}: the node is frozen, or returns no results")
@@ -273,8 +276,11 @@ class Feed(Task):
         if batch.synced:
             # Until then, a response may precede a larger one that the link is too slow for.
             self._silences = 0
-        if batch.cursor is not None:
-            self._request.cursor = batch.cursor
+        if batch.cursor or batch.resume or batch.reset:
+            self._request.cursor = batch.cursor or batch.resume or ""
+        if batch.cursor is None:
+            # A consumer that has passed a `resume` need not have asked for `initial`.
+            self._request.initial = True
         if batch != self._last:
             self._queue(batch, size)
 

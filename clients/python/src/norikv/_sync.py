@@ -720,7 +720,7 @@ class Client(Core):
 
         :param initial: deliver the existing keys first, as puts
         :param expiries: also deliver a change of kind ``expire`` when a key expires
-        :param cursor: resume after the batch that had this cursor
+        :param cursor: continue after the batch that had this ``cursor`` or ``resume``
         :param progress_interval: how often an idle stream proves that it is alive
         :param timeout: the deadline of the first batch
         """

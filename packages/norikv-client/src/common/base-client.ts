@@ -531,14 +531,14 @@ export abstract class BaseClient {
    *
    */
   watch(options: ExpiryWatchOptions, extra?: never): Watch<ChangeOrExpiry>;
-  /** With `expiries` and `as`, keys and values are decoded. A binary key or an invalid value ends the watch. */
+  /** With `expiries` and `as`, keys and values are decoded. A change that cannot be decoded has `invalid`. */
   watch<T = unknown, F extends Format = 'json'>(
     options: As<ExpiryWatchOptions, F>,
     extra?: never,
   ): Watch<ChangeOrExpiry<Decoded<F, T>, string>>;
   /**
-   * With `as`, keys are strings, and values are parsed JSON or strings. A binary key or an invalid value ends the
-   * watch.
+   * With `as`, keys are strings, and values are parsed JSON or strings. A change that cannot be decoded has
+   * `invalid`.
    */
   watch<T = unknown, F extends Format = 'json'>(
     options: As<WatchOptions, F>,

@@ -111,6 +111,7 @@ export const LIVE_MAP = shape(
   "liveMap({ prefix: 'user:', onChange })",
   'key keys prefix prefixes onChange onError as signal',
 );
+export const SYNC = shape('sync({ timeoutMs })', 'timeoutMs signal');
 export const TOUCH = shape('touch(key, { ttlMs: 60_000 })', 'ttlMs ifVersion timeoutMs signal');
 
 const refuse = (problem: string, { form }: CallShape): never => {

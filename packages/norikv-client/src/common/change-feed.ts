@@ -2,10 +2,11 @@ import { decodeWatchResponse, type WatchBatchFields, type WatchChangeFields } fr
 import { checkSignal } from './checks.js';
 import type { ClientScope } from './client-scope.js';
 import { ConsumerLag } from './consumer-lag.js';
+import { decodeChange } from './decode-change.js';
 import { errorText, NoriError } from './errors.js';
 import { backoffMs, isTransient } from './retry.js';
 import type { Format } from './types.js';
-import { decodeKeyed, toFormat } from './values.js';
+import { toFormat } from './values.js';
 import { Wait } from './wait.js';
 import { toWatchRequest, type WatchRequest } from './watch-request.js';
 import type { Change, ChangeOrExpiry, ExpiryWatchOptions, Watch, WatchBatch } from './watch-types.js';
@@ -37,7 +38,7 @@ export interface WatchStream {
   read(): Promise<Uint8Array | undefined>;
   /**
    * The feed is synced. From now on the stream fails if its node is found frozen. An earlier stream may only be slow,
-   * and its initial state would start over.
+   * and its initial state may have to start over.
    */
   onSynced?(): void;
   /** The feed opens another stream beside this one, which should avoid its connection. */
@@ -58,6 +59,8 @@ export interface FeedPolicy {
   readonly reloads?: boolean;
   /** The first batch has no deadline. */
   readonly isPatient?: boolean;
+  /** The feed replaces another at its cursor, so it reports an interruption even before its first batch. */
+  readonly isReopened?: boolean;
 }
 
 type Batch = WatchBatch<ChangeOrExpiry>;
@@ -80,21 +83,26 @@ const toChange = ({ kind, key, value, version, expiresAtMs }: WatchChangeFields)
   return expiresAtMs === 0 ? change : { ...change, expiresAtMs };
 };
 
-const toBatch = ({ changes, cursor, synced, reset, unreachableGroups }: WatchBatchFields): Batch => ({
+const toBatch = ({ changes, cursor, resume, synced, reset, unreachableGroups }: WatchBatchFields): Batch => ({
   changes: changes.map(toChange),
   cursor: cursor || undefined,
+  resume,
   synced,
   reset,
   unreachableGroups,
 });
 
-type Status = Pick<Batch, 'cursor' | 'synced' | 'unreachableGroups'>;
+type Status = Pick<Batch, 'cursor' | 'resume' | 'synced' | 'unreachableGroups'>;
 
-const isNews = ({ changes, reset, cursor, synced, unreachableGroups }: Batch, last: Status | undefined): boolean =>
+const isNews = (
+  { changes, reset, cursor, resume, synced, unreachableGroups }: Batch,
+  last: Status | undefined,
+): boolean =>
   changes.length > 0 ||
   reset ||
   last === undefined ||
   cursor !== last.cursor ||
+  resume !== last.resume ||
   synced !== last.synced ||
   unreachableGroups !== last.unreachableGroups;
 
@@ -116,7 +124,7 @@ const DONE = Object.freeze({ done: true, value: undefined });
  *
  * Each `next()` does this until it has a batch:
  *
- * 1. Open a stream unless there is one, from the cursor of the last batch that was returned.
+ * 1. Open a stream unless there is one, from the `cursor` or `resume` of the last batch that was returned.
  * 2. Read one response, and drop it if it says nothing new. If the consumer may be behind, look ahead: a response that
  *    others already follow is not synced, whatever it was when the node sent it.
  * 3. If the stream fails with a transient error or is silent for too long, close it, return one empty batch that is not
@@ -154,7 +162,10 @@ export class ChangeFeed<Stream extends WatchStream = WatchStream> implements Wat
   /** Ends the wait for the current stream, when the slow one has responded. */
   #abandonRead: ((nothing: undefined) => void) | undefined;
   #stopSilenceTimer: (() => void) | undefined;
+  /** Where the next stream continues. */
   #cursor: string;
+  /** The consumer has an incomplete initial state, so `#cursor` is a `resume` or empty. */
+  #isLoading = false;
   /** Of the last batch that was returned. */
   #status: Status | undefined;
   /** Failures since the feed was last synced, timeouts since the last response, and the latest failure. */
@@ -217,12 +228,13 @@ export class ChangeFeed<Stream extends WatchStream = WatchStream> implements Wat
       if (this.#leave === undefined) stopDeadline = this.#start();
       let batch: Batch | undefined;
       while (batch === undefined) batch = await this.#poll();
-      const { cursor, synced, unreachableGroups } = batch;
-      this.#status = { cursor, synced, unreachableGroups };
-      if (cursor !== undefined || batch.reset) this.#cursor = cursor ?? '';
+      const { cursor, resume, synced, unreachableGroups } = batch;
+      this.#status = { cursor, resume, synced, unreachableGroups };
+      this.#cursor = cursor ?? resume ?? (batch.reset ? '' : this.#cursor);
+      this.#isLoading = cursor === undefined;
       if (this.#format === undefined) return { done: false, value: batch };
       // The overloads of `watch` give these changes their type.
-      const changes = batch.changes.map((change) => decodeKeyed(change, this.#format) as ChangeOrExpiry);
+      const changes = batch.changes.map((change) => decodeChange(change, this.#format) as ChangeOrExpiry);
       return { done: false, value: { ...batch, changes } };
     } catch (error) {
       if (this.#isDone) return DONE;
@@ -274,7 +286,9 @@ export class ChangeFeed<Stream extends WatchStream = WatchStream> implements Wat
     try {
       if (this.#stream === undefined) this.#lag.reset();
       if (this.#slow?.hasResponded) this.#returnTo(this.#slow);
-      this.#stream ??= this.#open({ ...this.#request, cursor: this.#cursor }, this.#previous);
+      // A consumer that has passed a `resume` need not have asked for `initial`.
+      const initial = this.#request.initial || this.#isLoading;
+      this.#stream ??= this.#open({ ...this.#request, initial, cursor: this.#cursor }, this.#previous);
       const message = await this.#wait.for(this.#lag.wait(this.#read(this.#stream)));
       if (message === undefined) return undefined;
       const response = decodeWatchResponse(message);
@@ -374,8 +388,8 @@ export class ChangeFeed<Stream extends WatchStream = WatchStream> implements Wat
     this.#isInterrupted = this.#wasRefused = false;
     this.#foreignSinceMs = undefined;
     if (batch.cursor !== undefined) this.#restarts = 0;
-    // The node may be isolated, while another one reaches all groups. An initial state starts over there, so the feed
-    // waits twice as long each time.
+    // The node may be isolated, while another one reaches all groups. An initial state may start over there, so the
+    // feed waits twice as long each time.
     const nowMs = this.#scope.clock.now();
     if (noQuorum && this.#quickMoves++ < QUICK_MOVES) {
       this.#leaveIsolated();
@@ -404,15 +418,18 @@ export class ChangeFeed<Stream extends WatchStream = WatchStream> implements Wat
       this.#wasRefused = true;
       return undefined;
     }
-    if (code === 'COMPACTED' && this.#policy.reloads) this.#cursor = '';
+    // A node of 0.7.0 refuses a `resume` with COMPACTED.
+    if (code === 'COMPACTED' && (this.#policy.reloads || (this.#isLoading && this.#cursor !== ''))) this.#cursor = '';
     else if (isPermanent(failure)) throw failure;
     const nowMs = this.#scope.clock.now();
     if (mismatch === undefined) this.#foreignSinceMs = undefined;
     // The first failure may be followed by a pause of the consumer, during which the feed tries no other node.
     else if (this.#failures > 0 && nowMs - (this.#foreignSinceMs ??= nowMs) >= CLUSTER_GONE_MS) throw mismatch;
     this.#failures++;
-    if (this.#status === undefined || this.#isInterrupted) return undefined;
+    if ((this.#status === undefined && !this.#policy.isReopened) || this.#isInterrupted) return undefined;
     this.#isInterrupted = true;
-    return { changes: [], cursor: this.#cursor || undefined, synced: false, reset: false, unreachableGroups: 0 };
+    const position = this.#cursor || undefined;
+    const [cursor, resume] = this.#isLoading ? [undefined, position] : [position];
+    return { changes: [], cursor, resume, synced: false, reset: false, unreachableGroups: 0 };
   }
 }

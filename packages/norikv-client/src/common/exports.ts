@@ -71,6 +71,7 @@ export type {
   ChangeOrExpiry,
   ExpireChange,
   ExpiryWatchOptions,
+  InvalidChange,
   Watch,
   WatchBatch,
   WatchOptions,

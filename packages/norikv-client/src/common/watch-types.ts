@@ -1,4 +1,5 @@
 // Arguments and results of `watch`. See docs/watch.md.
+import type { NoriError } from './errors.js';
 import type { Bytes, ResultBytes, Version } from './types.js';
 
 /** What to watch: up to 1,024 keys and prefixes, which may overlap. For all keys, omit all four properties. */
@@ -17,14 +18,14 @@ export interface WatchRanges {
 export interface WatchOptions extends WatchRanges {
   /** Deliver the existing keys first, as puts. Ignored with a `cursor`. */
   readonly initial?: boolean | undefined;
-  /** Resume after the batch that had this cursor. The keys and prefixes must be the same. */
+  /** Continue after the batch that had this `cursor` or `resume`. The keys and prefixes must be the same. */
   readonly cursor?: string | undefined;
   /** How often an idle stream proves that it is alive, from 200 to 60,000. Default: 5,000. */
   readonly progressIntervalMs?: number | undefined;
   /**
    * `bytes` (the default), `text` or `json`. The last two select the method's overload with {@link As}, which decodes
-   * keys to strings, and values to strings or parsed JSON. The watch then throws `INVALID_ARGUMENT` at a binary key
-   * (one that is not valid UTF-8) or an invalid value. As JSON, an empty value is null.
+   * keys to strings, and values to strings or parsed JSON. A change with a binary key (one that is not valid UTF-8) or
+   * an invalid value then has `invalid`. As JSON, an empty value is null.
    */
   readonly as?: 'bytes' | undefined;
   /** Aborts the watch, which then fails with `CANCELLED`. */
@@ -37,12 +38,24 @@ export interface ExpiryWatchOptions extends WatchOptions {
   readonly expiries: boolean | undefined;
 }
 
+/** A change that could not be decoded as `as` asked. Reading the change's `value`, or its binary `key`, throws. */
+export interface InvalidChange {
+  /** The `INVALID_ARGUMENT` that says why. */
+  readonly error: NoriError;
+  /** The key as it is stored. */
+  readonly key: ResultBytes;
+  /** The value of a put as it is stored. */
+  readonly value: ResultBytes | undefined;
+}
+
 /** A change of one key. An increment is a put. A touch changes only the expiry, and keeps the version. */
 export type Change<Value = ResultBytes, Key = ResultBytes> = {
   readonly key: Key;
   readonly version: Version;
   /** When the key expires, in Unix milliseconds. Absent if it does not. */
   readonly expiresAtMs?: number;
+  /** Only with `as`: the key or value could not be decoded. */
+  readonly invalid?: InvalidChange;
 } & ({ readonly kind: 'put'; readonly value: Value } | { readonly kind: 'delete' | 'touch'; readonly value?: never });
 
 /** A key has expired. Only a watch with `expiries` has these. The version and expiry are those of the expired value. */
@@ -52,6 +65,8 @@ export interface ExpireChange<Key = ResultBytes> {
   readonly version: Version;
   /** When the key expired, in Unix milliseconds. */
   readonly expiresAtMs: number;
+  /** Only with `as`: the key is not valid UTF-8. */
+  readonly invalid?: InvalidChange;
   readonly value?: never;
 }
 
@@ -64,6 +79,8 @@ export interface WatchBatch<C extends ChangeOrExpiry<unknown, Bytes> = Change> {
   readonly changes: C[];
   /** The position after this batch. Undefined until the initial state is complete. */
   readonly cursor: string | undefined;
+  /** The position within the initial state, in place of `cursor`. Pass it as the option `cursor` to continue. */
+  readonly resume?: string | undefined;
   /** The watch has caught up and is connected. */
   readonly synced: boolean;
   /** The initial state starts, or starts over, with this batch: discard what you have. */

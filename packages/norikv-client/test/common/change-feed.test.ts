@@ -44,6 +44,21 @@ test('requests the initial state again if it was incomplete', async () => {
   expect(client.streams[1]!.request).toMatchObject({ initial: true, cursor: '' });
 });
 
+test('delivers a change that cannot be decoded with its batch, and throws only when it is read', async () => {
+  const { client, batches } = consume({ as: 'json' } as object);
+  const binary = { ...change('delete', ''), key: Uint8Array.of(0xff) };
+  await client.send({ changes: [change('put', 'bad'), binary, { ...change('put', 'good'), value: utf8('1') }] });
+  await client.send({ cursor: 'next' });
+  const [badValue, badKey, good] = batches[0]!.changes;
+  const error = { code: 'INVALID_ARGUMENT' };
+  expect([badValue!.key, badValue!.invalid]).toMatchObject(['bad', { error, value: utf8('value of bad') }]);
+  expect(() => ({ ...badValue })).toThrow(/not valid JSON at key .bad.*change.invalid/);
+  expect([badKey!.kind, badKey!.invalid]).toMatchObject(['delete', { error, key: binary.key }]);
+  expect(() => badKey!.key).toThrow(/0xff is not valid UTF-8/);
+  expect(good).toStrictEqual({ kind: 'put', key: 'good', value: 1, version: VERSION });
+  expect(batches[1]!.cursor).toBe('next');
+});
+
 test('delivers expiries', async () => {
   const { client, batches } = consume({ expiries: true });
   await client.send({ changes: [change('expire', 'a', 5)], expiries: true });

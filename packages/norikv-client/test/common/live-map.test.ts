@@ -1,4 +1,4 @@
-import type { WatchBatchFields, WatchChangeFields } from 'norikv-protocol';
+import { encodeWatchResponse, type WatchBatchFields, type WatchChangeFields } from 'norikv-protocol';
 import { describe, expect, test, vi } from 'vitest';
 import { type LiveMapOptions, WatchedMap } from '../../src/common/live-map.js';
 import { change, ScriptedClient, utf8, VERSION } from '../support/scripted-client.js';
@@ -57,6 +57,89 @@ test('drops a key with its expiry event, and never by the clock', async () => {
   await client.send({ changes: [change('expire', 'unknown', 1)] });
   await client.send({ changes: [change('expire', 'a', 1), change('expire', 'b', 1), change('put', 'b')] });
   expect(seen).toEqual(['b']);
+});
+
+test('onChange names each changed key once, none for staleness, and all after a reload', async () => {
+  const onChange = vi.fn();
+  const { client } = await open([change('put', 'a'), change('put', 'b')], { onChange });
+  await client.send({
+    changes: [change('put', 'c'), change('delete', 'a'), change('touch', 'c'), change('delete', 'x')],
+  });
+  await client.fail('COMPACTED');
+  await client.send({ changes: [change('put', 'd')], reset: true, cursor: '', synced: false });
+  await client.send({ changes: [change('put', 'c')] });
+  expect(onChange.mock.calls).toEqual([[['c', 'a']], [[]], [['b', 'c', 'd']]]);
+});
+
+describe('sync', () => {
+  const opened = async () => {
+    const { client, map, seen } = await open([change('put', 'a')]);
+    await client.advance();
+    const done: string[] = [];
+    const sync = (name: string): unknown => map.sync().then(() => done.push(name));
+    const cursors = (): string[] => client.streams.map(({ request }) => request.cursor);
+    return { client, map, seen, done, sync, cursors };
+  };
+
+  test('waits for a synced batch of a stream that was opened after the call', async () => {
+    const { client, map, done, sync, cursors } = await opened();
+    sync('first');
+    await client.send({ changes: [change('put', 'b')], cursor: 'd', synced: false });
+    sync('second');
+    sync('third');
+    await client.advance();
+    expect(done).toEqual([]);
+    await client.send({ cursor: 'e' });
+    expect([done, map.has('b')]).toEqual([['first'], true]);
+    await client.send({ cursor: 'e' });
+    expect(done).toEqual(['first', 'second', 'third']);
+    expect(cursors()).toEqual(['', 'c', 'e']);
+    expect(client.streams.map(({ isClosed }) => isClosed)).toEqual([true, true, false]);
+  });
+
+  test('is not resolved by a batch of the former stream, however close that is to the map', async () => {
+    for (let ticks = 0; ticks < 20; ticks++) {
+      const { client, done, sync } = await opened();
+      const late = { changes: [], cursor: 'late', synced: true, reset: false, unreachableGroups: 0 };
+      client.streams[0]!.push(encodeWatchResponse(late));
+      for (let i = 0; i < ticks; i++) await undefined;
+      sync('early');
+      await client.advance();
+      expect(done, `after ${ticks} ticks`).toEqual([]);
+    }
+  });
+
+  test('lets a reload finish, and reopens the watch afterwards', async () => {
+    const { client, done, sync, cursors } = await opened();
+    await client.fail('COMPACTED');
+    await client.send({ reset: true, cursor: '', resume: 'r', synced: false });
+    sync('call');
+    await client.send({ cursor: 'loaded' });
+    expect([done, cursors()]).toEqual([[], ['', '', 'loaded']]);
+    await client.send();
+    expect(done).toEqual(['call']);
+  });
+
+  test('times out during an outage, which makes the map stale and does not end it', async () => {
+    const { client, map, seen } = await opened();
+    const failed = map.sync({ timeoutMs: 20_000 }).catch((error: unknown) => error);
+    await client.advance(20_000);
+    expect([await failed, seen]).toMatchObject([{ code: 'DEADLINE_EXCEEDED' }, ['a stale']]);
+    await client.send();
+    expect(map.stale).toBe(false);
+  });
+
+  test('fails with its signal, an unknown option, or the end of the map', async () => {
+    const { client, map } = await opened();
+    const aborter = new AbortController();
+    const calls = [{ signal: aborter.signal }, { timeout: 1 }, { timeoutMs: -1 }, {}];
+    const codes = Promise.all(calls.map((options) => map.sync(options).catch(({ code }) => code)));
+    aborter.abort();
+    await client.fail('PERMISSION_DENIED');
+    expect(await codes).toEqual(['CANCELLED', 'INVALID_ARGUMENT', 'INVALID_ARGUMENT', 'PERMISSION_DENIED']);
+    await expect(map.sync()).rejects.toBe(map.error);
+    expect(client.clock.pending).toBe(0);
+  });
 });
 
 describe('the first load', () => {

@@ -6,7 +6,7 @@ import { batchJson } from '../adapters/http/result-json.js';
 import { parsePath, takeText } from './arguments.js';
 import { openCursorFile } from './cursor-file.js';
 import { CommandFailure, EXIT, usageFailure } from './failure.js';
-import { expiryText, flushOut, type KeyLine, writeError, writeJson, writeKeyLines } from './output.js';
+import { expiryText, flushOut, type KeyLine, writeError, writeJson, writeKeyLines, writeOut } from './output.js';
 import { sessionOptions, withClient } from './session.js';
 import { StopSignal } from './stop-signal.js';
 
@@ -52,19 +52,25 @@ export const watchCommand = (): Command =>
         );
       }
       const isJson = session.output === 'json';
-      const write = isJson ? (batch: Batch) => writeJson(batchJson(batch)) : plainWriter(expiries);
+      const isContinued = flags.cursor !== undefined || file !== undefined;
+      const write = isJson ? (batch: Batch) => writeJson(batchJson(batch)) : plainWriter(expiries, isContinued);
       let cursor = flags.cursor?.trim() || file?.cursor || undefined;
       const reportCursor = (): void => {
         if (!isJson && file === undefined && cursor !== undefined) writeError(`To resume, add --cursor ${cursor}`);
+      };
+      const moveTo = async (position: string | undefined): Promise<void> => {
+        if (position !== cursor) await file?.save(position ?? '');
+        cursor = position;
       };
       const signal = stopSignal(reportCursor);
       try {
         await withClient(session, async (client) => {
           for await (const batch of client.watch({ ...selection, initial, expiries, cursor, signal })) {
+            // The reader discards its keys at a reset, so no later run may continue from before it.
+            if (batch.reset) await moveTo(undefined);
             await write(batch);
             await flushOut();
-            if (batch.cursor !== undefined && batch.cursor !== cursor) await file?.save(batch.cursor);
-            cursor = batch.cursor;
+            await moveTo(batch.cursor ?? batch.resume);
           }
         });
       } catch (error) {
@@ -96,14 +102,17 @@ const toLine = ({ kind, key, value, expiresAtMs }: ChangeOrExpiry, showsExpiry: 
   return [kind, key, value, showsExpiry && expiresAtMs ? expiryText(expiresAtMs) : undefined];
 };
 
-/** Writes the changes to stdout, and what else a batch says to stderr. */
-const plainWriter = (expiries: boolean): ((batch: Batch) => Promise<void>) => {
+/**
+ * Writes the changes and resets to stdout, and what else a batch says to stderr.
+ * @param isContinued the reader may have lines from an earlier run
+ */
+const plainWriter = (expiries: boolean, isContinued: boolean): ((batch: Batch) => Promise<void>) => {
   // Without --expiries, programs may rely on the value being the rest of the line.
   const showsExpiry = expiries || process.stdout.isTTY;
-  let hasChanges = false;
+  let hasChanges = isContinued;
   let wasSynced = false;
   return async ({ changes, synced, reset }) => {
-    if (reset && hasChanges) writeError('The initial state starts over. Discard the lines so far.');
+    if (reset && hasChanges) await writeOut('reset\n');
     hasChanges ||= changes.length > 0;
     await writeKeyLines(changes.map((change) => toLine(change, showsExpiry)));
     if (synced !== wasSynced)

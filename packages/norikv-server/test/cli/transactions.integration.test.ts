@@ -200,6 +200,32 @@ test('watch refuses a cursor file without a cursor', () =>
     }
   }));
 
+test('watch continues an initial state from its cursor file, or prints reset', () =>
+  withDirectory(async (dir) => {
+    const file = join(dir, 'cursor');
+    await run('put', 'w:load', 'a');
+    const first = watch('--initial', '-o', 'json');
+    await first.until('stdout', '"synced":true');
+    const batches = first.output.stdout
+      .split('\n')
+      .slice(0, -1)
+      .map((line) => JSON.parse(line));
+    expect(batches[0].reset).toBe(true);
+    const { resume } = batches.find(({ changes }) => changes.length > 0);
+    await run('delete', 'w:load');
+    const foreign = encodeCursor({ ...decodeCursor(resume), clusterId: new Uint8Array(16).fill(1) });
+    for (const [saved, expected] of [
+      [resume, 'delete\tw:load\n'],
+      [foreign, 'reset\n'],
+    ]) {
+      await writeFile(file, saved);
+      const next = watch('--cursor-file', file);
+      await next.until('stderr', 'Up to date');
+      next.child.kill('SIGINT');
+      expect([await next.exit, next.output.stdout]).toEqual([0, expected]);
+    }
+  }));
+
 test('watch resumes from its cursor file after SIGINT, and ends on a closed pipe', () =>
   withDirectory(async (dir) => {
     const file = join(dir, 'cursor');
@@ -208,7 +234,7 @@ test('watch resumes from its cursor file after SIGINT, and ends on a closed pipe
     const first = watch('--initial', '--cursor-file', file);
     await first.until('stderr', 'Up to date');
     first.child.kill('SIGINT');
-    expect([await first.exit, first.output.stdout]).toEqual([0, 'put\tw:1\ta\n']);
+    expect([await first.exit, first.output.stdout]).toEqual([0, 'reset\nput\tw:1\ta\n']);
     const cursor = (await readFile(file, 'utf8')).trim();
 
     await run('delete', 'w:1');

@@ -103,7 +103,9 @@ describe.each([
       () => db.updateJson('json:b', () => 1),
       () => db.page(json),
       () => all(db.scan(json)),
-      () => all(db.watch({ ...json, initial: true })),
+      async () => {
+        for await (const { changes } of db.watch({ ...json, initial: true })) changes.map(({ value }) => value);
+      },
       ...[undefined, { n: [Number.NaN] }, Number.NaN, new Map(), Promise.resolve()].map(
         (value) => () => db.putJson('json:b', value),
       ),
@@ -129,6 +131,17 @@ describe.each([
       expect(map.get('live:a')).toHaveProperty('expiresAtMs');
     }, timeoutMs);
     expect(errors).toEqual([expect.stringContaining('live:b'), expect.stringContaining('live:c')]);
+  });
+
+  test('a live map has an acknowledged transaction after sync', async () => {
+    const keys = range(6).map((i) => `synced:${i}`);
+    const map = await db.liveMap({ prefix: 'synced:', as: 'text' });
+    for (const round of range(20)) {
+      await db.txn({ writes: keys.map((key) => ({ type: 'put', key, value: `${round}` })) });
+      await map.sync();
+      expect(keys.map((key) => map.get(key)?.value)).toEqual(keys.map(() => `${round}`));
+    }
+    map.close();
   });
 
   test('values: an update deletes only the version that it has read', async () => {

@@ -28,9 +28,10 @@ export interface Committed {
   readonly writes: readonly WriteResult[];
 }
 
-interface Batch extends Omit<ChangeBatch, 'changes' | 'cursor'> {
+interface Batch extends Omit<ChangeBatch, 'changes' | 'cursor' | 'resume'> {
   readonly changes: readonly (Versioned & Pick<Change, 'kind' | 'key'> & { readonly value?: Uint8Array })[];
   readonly cursor: string | undefined;
+  readonly resume?: string | undefined;
 }
 
 /** A counter is a string, because many JSON parsers round integers above 2^53. */

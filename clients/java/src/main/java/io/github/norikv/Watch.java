@@ -11,7 +11,10 @@ import java.util.Collection;
  *
  * <pre>{@code
  * try (Watcher watcher = db.watch().prefix("config:").withInitial().open()) {
- *   for (WatchBatch batch : watcher) batch.changes().forEach(System.out::println);
+ *   for (WatchBatch batch : watcher) {
+ *     if (batch.isReset()) System.out.println("discard all keys");
+ *     batch.changes().forEach(System.out::println);
+ *   }
  * }
  * }</pre>
  *
@@ -144,7 +147,7 @@ public final class Watch {
    * Resumes an earlier watch of the same keys and prefixes. If the changes since then are no longer available, the
    * watch fails with {@link NoriException.Code#COMPACTED}.
    *
-   * @param cursor the {@link WatchBatch#cursor} of the last batch that was processed
+   * @param cursor the {@link WatchBatch#cursor} or {@link WatchBatch#resume} of the last batch that was processed
    * @return the modified watch
    */
   public Watch after(String cursor) {

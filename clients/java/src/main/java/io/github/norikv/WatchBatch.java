@@ -16,6 +16,7 @@ public final class WatchBatch {
 
   private final List<Change> changes;
   private final String cursor;
+  private final String resume;
   private final boolean isSynced;
   private final boolean isReset;
   private final int unreachableGroups;
@@ -39,6 +40,7 @@ public final class WatchBatch {
     }
     changes = Collections.unmodifiableList(known);
     cursor = response.getCursor();
+    resume = response.getResume();
     isSynced = response.getSynced();
     isReset = response.getReset();
     unreachableGroups = response.getUnreachableGroups();
@@ -47,6 +49,7 @@ public final class WatchBatch {
   private WatchBatch(WatchBatch original, boolean isSynced) {
     changes = original.changes;
     cursor = original.cursor;
+    resume = original.resume;
     this.isSynced = isSynced;
     isReset = original.isReset;
     unreachableGroups = original.unreachableGroups;
@@ -64,6 +67,11 @@ public final class WatchBatch {
   /** {@return the position after this batch, for {@link Watch#after}} Empty until the initial state is complete. */
   public Optional<String> cursor() {
     return cursor.isEmpty() ? Optional.empty() : Optional.of(cursor);
+  }
+
+  /** {@return the position within the initial state, for {@link Watch#after}} Empty if the batch has a cursor. */
+  public Optional<String> resume() {
+    return resume.isEmpty() ? Optional.empty() : Optional.of(resume);
   }
 
   /** {@return whether the watch is connected, has caught up, and reaches all watched Raft groups} */

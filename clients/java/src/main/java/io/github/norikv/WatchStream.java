@@ -15,7 +15,7 @@ import org.jspecify.annotations.Nullable;
  * Feeds one {@link Watcher} from a series of {@code Kv.Watch} calls. Event loop only, except where noted.
  *
  * <ol>
- * <li>Connect. {@link WatchConnector} chooses a node and starts a call, which resumes after the last cursor.
+ * <li>Connect. {@link WatchConnector} chooses a node and starts a call, which continues after the last batch.
  * <li>Read. The stream requests one response whenever the watcher has room for it. Further responses wait in the
  * call's HTTP/2 window, and then in the node's log.
  * <li>Recover. After a retryable error, three silent progress intervals, or a frozen node, the stream reports one batch
@@ -131,10 +131,16 @@ final class WatchStream {
     clusterGoneSince = NEVER;
     call = new Call(channel);
     call.grpc.start(call, headers);
-    call.grpc.sendMessage(request.toBuilder().setCursor(cursor).build());
+    // A consumer that has passed a `resume` need not have asked for the initial state.
+    call.grpc.sendMessage(request.toBuilder().setCursor(cursor).setInitial(request.getInitial() || isLoading()).build());
     call.grpc.halfClose();
     call.requestResponse();
     checkSilenceIn(silenceMax());
+  }
+
+  /** Whether the consumer has an incomplete initial state. */
+  private boolean isLoading() {
+    return position != null && position.getCursor().isEmpty();
   }
 
   /** The time that a new watch is queued behind others does not count towards its deadline. */
@@ -174,14 +180,14 @@ final class WatchStream {
 
   private void received(WatchResponse response) {
     var batch = new WatchBatch(response);
-    var next = WatchResponse.newBuilder().setCursor(response.getCursor()).setSynced(response.getSynced())
-        .setUnreachableGroups(response.getUnreachableGroups()).build();
+    var next = WatchResponse.newBuilder().setCursor(response.getCursor()).setResume(response.getResume())
+        .setSynced(response.getSynced()).setUnreachableGroups(response.getUnreachableGroups()).build();
     if (!batch.changes().isEmpty() || batch.isReset() || !next.equals(position)) {
       watcher.offer(batch, response.getSerializedSize(), false);
     }
     position = next;
     failures = 0;
-    if (batch.isReset() || batch.cursor().isPresent()) cursor = response.getCursor();
+    cursor = batch.cursor().or(batch::resume).orElse(batch.isReset() ? "" : cursor);
     if (timeouts > 0 && batch.isSynced()) {
       timeouts = 0;
       checkSilenceIn(silenceMax());
@@ -236,13 +242,16 @@ final class WatchStream {
     // A rejected token is fetched once more before it counts.
     boolean isTokenRetry = reason.code() == Code.UNAUTHENTICATED
         && (lastFailure == null || lastFailure.code() != Code.UNAUTHENTICATED);
-    if (!isTokenRetry && !RetryPolicy.isTransient(reason.code())) {
+    if (reason.code() == Code.COMPACTED && isLoading() && !cursor.isEmpty()) {
+      // A node of 0.7.0 refuses a `resume`.
+      cursor = "";
+    } else if (!isTokenRetry && !RetryPolicy.isTransient(reason.code())) {
       fail(reason.code() == Code.UNAUTHENTICATED ? dispatcher.security.explain(reason) : reason);
       return;
     }
     endCall();
     if (position != null && failures == 0) {
-      position = WatchResponse.newBuilder().setCursor(cursor).build();
+      position = position.toBuilder().clearSynced().clearUnreachableGroups().build();
       watcher.offer(new WatchBatch(position), 0, true);
     }
     lastFailure = reason;

@@ -53,6 +53,8 @@ export const everyday = {
     withManyGroups(throughput('transfer-64', 'transfers between any keys', 'transfer', 64, [1.2, 3], small)),
     throughput('transfer-512', 'transfers between any keys', 'transfer', 512, [1, 3], small),
     throughput('transfer-hot', 'transfers among 10 keys', 'hot-transfer', 64, [1, 5], small),
+    throughput('watched-transfer', 'transfers under a watch', 'watched-transfer', 64, [1, 3], small),
+    latency('transfer-latency', 'transfer to its last event', 'transfer-latency', 'watched-transfer', [1, 0.5], small),
     latency('key-latency', 'put to event, watching a key', 'key-latency', 'fan-out', [1.1, 0.5], small),
     latency('prefix-latency', 'put to event, watching a prefix', 'prefix-latency', 'fan-out', [1, 0.5], small),
     throughput('fan-out-64', 'events to each of ten watchers', 'fan-out', 64, [2, 5], small),

@@ -37,7 +37,10 @@ type store struct {
 	value     func() []byte
 }
 
-const prefix = "bench:"
+const (
+	prefix        = "bench:"
+	accountPrefix = "account:"
+)
 
 func keyAt(index int) string { return prefix + strconv.Itoa(index) }
 
@@ -55,7 +58,7 @@ func transfers(operations map[string]operation, keys int, move func(context.Cont
 		operations[name] = func(ctx context.Context, caller int, _ string) error {
 			from := rand.IntN(count)
 			to := (from + 1 + rand.IntN(count-1)) % count
-			return move(ctx, caller, "account:"+strconv.Itoa(from), "account:"+strconv.Itoa(to))
+			return move(ctx, caller, accountPrefix+strconv.Itoa(from), accountPrefix+strconv.Itoa(to))
 		}
 	}
 }
@@ -183,11 +186,15 @@ func (db store) run(name string, amount int, details job, callers, keys int) any
 	case "put-latency", "get-latency":
 		return medianLatency(db.operations[strings.TrimSuffix(name, "-latency")], randomKey)
 	case "key-latency":
-		return eventLatency(db, keyAt(0), false, func() (int, bool) { return 0, time.Now().Before(end) })
+		return eventLatency(db, watchedPuts, keyAt(0), false, func() (int, bool) { return 0, time.Now().Before(end) })
 	case "prefix-latency":
-		return eventLatency(db, prefix, true, randomKey)
+		return eventLatency(db, watchedPuts, prefix, true, randomKey)
+	case "transfer-latency":
+		return eventLatency(db, watchedTransfers, accountPrefix, true, randomKey)
+	case "watched-transfer":
+		return watchedRate(db, watchedTransfers, 1, callers, randomKey)
 	case "fan-out":
-		return eventsPerWatcher(db, callers, randomKey)
+		return watchedRate(db, watchedPuts, watchers, callers, randomKey)
 	case "idle":
 		return openWatches(db, callers, amount)
 	}

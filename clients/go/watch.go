@@ -31,13 +31,15 @@ type WatchRequest struct {
 	ProgressInterval time.Duration
 	// Expiries also delivers a [ChangeExpire] for each key that expires.
 	Expiries bool
+	// Partial lets no Raft group wait for another, so a transaction may arrive in parts.
+	Partial bool
 	// All selects all keys. It excludes Keys and Prefixes.
 	All bool
 }
 
 // WatchBatch is one step of a watch. The caller may keep and modify it.
 type WatchBatch struct {
-	// Changes may be empty. What one transaction or atomic batch changes in one shard is never split.
+	// Changes may be empty. Those of one key are in order.
 	Changes []Change
 	// Cursor is the position after this batch. It is empty until the initial state is complete.
 	Cursor string
@@ -49,6 +51,8 @@ type WatchBatch struct {
 	UnreachableGroups int
 	// Resume is the position within the initial state, in place of Cursor. Pass it as [WatchRequest.Cursor] to continue.
 	Resume string
+	// Whole means that transactions arrive whole. With several Raft groups, that needs feature level 15, and no Partial.
+	Whole bool
 }
 
 // Change is a change of one key. Only a put has a Value.
@@ -74,8 +78,8 @@ const (
 // changeKinds is indexed by the kind in a response.
 var changeKinds = [256]ChangeKind{1: ChangePut, 2: ChangeDelete, 3: ChangeTouch, 4: ChangeExpire}
 
-// Watch iterates over the changes of keys and prefixes. Order is per shard, and expiry causes a change only with
-// [WatchRequest.Expiries].
+// Watch iterates over the changes of keys and prefixes, in batches of whole transactions. Expiry causes a change only
+// with [WatchRequest.Expiries].
 //
 //	for batch, err := range db.Watch(ctx, norikv.WatchRequest{Prefixes: []string{"config:"}, Initial: true}) {
 //		if err != nil {
@@ -129,6 +133,7 @@ func (r WatchRequest) encode() (*norikvpb.WatchRequest, error) {
 	message := &norikvpb.WatchRequest{
 		Initial:            r.Initial,
 		Expiries:           r.Expiries,
+		Partial:            r.Partial,
 		Cursor:             cursor,
 		ProgressIntervalMs: uint32(interval.Milliseconds()),
 	}
@@ -178,6 +183,6 @@ func batchOf(response *norikvpb.WatchResponse, withExpiries bool) (WatchBatch, *
 	}
 	return WatchBatch{
 		Changes: changes, Cursor: response.Cursor, Resume: response.Resume, Synced: response.Synced,
-		Reset: response.Reset_, UnreachableGroups: int(response.UnreachableGroups),
+		Reset: response.Reset_, UnreachableGroups: int(response.UnreachableGroups), Whole: response.Whole,
 	}, nil
 }

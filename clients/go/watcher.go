@@ -96,7 +96,7 @@ func (w *watcher) run(ctx context.Context) error {
 		w.wasUnauthenticated = isUnauthenticated
 		if w.isConnected {
 			w.isConnected = false
-			if !w.deliver(WatchBatch{Cursor: w.last.Cursor, Resume: w.last.Resume}) {
+			if !w.deliver(WatchBatch{Cursor: w.last.Cursor, Resume: w.last.Resume, Whole: w.last.Whole}) {
 				return nil
 			}
 		}
@@ -244,7 +244,7 @@ func (w *watcher) received(batch WatchBatch) bool {
 		w.firstBatch.Stop()
 		w.last = new(WatchBatch)
 	} else if len(batch.Changes) == 0 && !batch.Reset && batch.Cursor == w.last.Cursor && batch.Resume == w.last.Resume &&
-		batch.Synced == w.last.Synced && batch.UnreachableGroups == w.last.UnreachableGroups {
+		batch.Synced == w.last.Synced && batch.UnreachableGroups == w.last.UnreachableGroups && batch.Whole == w.last.Whole {
 		return true
 	}
 	return w.deliver(batch)

@@ -295,6 +295,7 @@ def watched(batch: norikv.WatchBatch) -> Request:
         for each in batch.changes
     ]
     state = present(cursor=batch.cursor, resume=batch.resume, synced=batch.synced, reset=batch.reset)
+    state |= present(whole=batch.whole or None)
     return {"changes": changes, **state, "unreachableGroups": batch.unreachable_groups}
 
 

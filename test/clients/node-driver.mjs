@@ -239,7 +239,7 @@ const operations = {
       value: value && base64(value),
       version: toText(version),
     }));
-    return { ...batch, changes };
+    return { ...batch, changes, whole: batch.whole || undefined };
   },
   async watchClose({ name }) {
     const watch = watches.get(name);

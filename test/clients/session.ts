@@ -20,6 +20,7 @@ export interface Batch {
   readonly synced: boolean;
   readonly reset: boolean;
   readonly unreachableGroups: number;
+  readonly whole?: true;
 }
 
 /** The fields of all responses. Each response has some of them. */

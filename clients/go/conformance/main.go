@@ -77,6 +77,7 @@ type request struct {
 	Prefixes           [][]byte `json:"prefixes"`
 	Initial            bool     `json:"initial"`
 	Expiries           bool     `json:"expiries"`
+	Partial            bool     `json:"partial"`
 	Cursor             string   `json:"cursor"`
 	ProgressIntervalMs int      `json:"progressIntervalMs"`
 	Try                bool     `json:"try"`

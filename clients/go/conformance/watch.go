@@ -25,7 +25,7 @@ func openWatch(db *norikv.Client, r request) *watch {
 	selection := norikv.WatchRequest{
 		Keys: stringsOf(r.Keys), Prefixes: stringsOf(r.Prefixes), Initial: r.Initial, Cursor: r.Cursor,
 		ProgressInterval: time.Duration(r.ProgressIntervalMs) * time.Millisecond, Expiries: r.Expiries,
-		All: r.Keys == nil && r.Prefixes == nil,
+		All: r.Keys == nil && r.Prefixes == nil, Partial: r.Partial,
 	}
 	go func() {
 		defer close(w.batches)
@@ -73,6 +73,9 @@ func useWatch(db *norikv.Client, r request) (response, error) {
 	}
 	if batch.Cursor != "" {
 		result["cursor"] = batch.Cursor
+	}
+	if batch.Whole {
+		result["whole"] = true
 	}
 	if batch.Resume != "" {
 		result["resume"] = batch.Resume

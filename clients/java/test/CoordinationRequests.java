@@ -185,6 +185,7 @@ final class CoordinationRequests {
       for (JsonElement prefix : list("prefixes")) watch = watch.prefix(ConformanceDriver.bytes(prefix));
       if (isSet("initial")) watch = watch.withInitial();
       if (isSet("expiries")) watch = watch.withExpiries();
+      if (isSet("partial")) watch = watch.partial();
       if (has("cursor")) watch = watch.after(text("cursor"));
       if (has("progressIntervalMs")) watch = watch.progressInterval(millis("progressIntervalMs"));
       WATCHERS.put(text("name"), watch.open());
@@ -210,6 +211,7 @@ final class CoordinationRequests {
     json.add("changes", changes);
     batch.cursor().ifPresent(cursor -> json.addProperty("cursor", cursor));
     batch.resume().ifPresent(resume -> json.addProperty("resume", resume));
+    if (batch.isWhole()) json.addProperty("whole", true);
     json.addProperty("synced", batch.isSynced());
     json.addProperty("reset", batch.isReset());
     json.addProperty("unreachableGroups", batch.unreachableGroups());

@@ -41,7 +41,7 @@ ABSENT: dict[str, list[Any]] = {
 OTHER_PARAMETERS = {
     *("self", "value", "default", "function", "operations", "reads", "writes", "by", "all", "cursor"),
     *("ttl", "keep_ttl", "timeout", "consistency", "max_staleness", "max_attempts", "progress_interval", "limit"),
-    *("reverse", "keys_only", "snapshot", "with_expiry", "with_versions", "initial"),
+    *("reverse", "keys_only", "snapshot", "with_expiry", "with_versions", "initial", "partial"),
     *("expiries", "endpoints", "connect_timeout", "tls", "token", "cluster_id", "lazy", "pipeline_upgrade"),
     *("pending_operations_max", "pending_bytes_max", "ca", "ca_file", "server_name"),
 }

@@ -121,6 +121,16 @@ export const WATCHES: readonly CoordinationCase[] = [
     },
   },
   {
+    name: 'a watch delivers a transaction over many shards in one batch',
+    async run({ untagged: db }) {
+      const watch = await db.started(ALL);
+      for (const round of range(5)) await db.txn({ writes: range(8).map((i) => put(`${i}`, `${round}`)) });
+      await watch.until(() => watch.changes.length >= 40);
+      expect(watch.batches.filter(({ changes, whole }) => changes.length % 8 !== 0 || !whole)).toEqual([]);
+      await watch.close();
+    },
+  },
+  {
     name: 'another watch continues an initial state from its resume',
     async run({ db }) {
       await Promise.all(['a', 'b'].map((key) => db.put(key, key)));

@@ -213,6 +213,20 @@ export const WATCH_FAULTS: readonly Scenario[] = [
     },
   },
   {
+    name: 'a watch asks for parts only with partial, and reports whole, also at an interruption',
+    async run(fixture) {
+      const { watches, db } = await connected(fixture, 1);
+      const watch = await db.started(PATIENT);
+      await db.started({ ...PATIENT, partial: true });
+      expect(watches.streams.map(({ feed }) => feed.query.partial === true)).toEqual([false, true]);
+      const { feed } = watches.streams[0]!;
+      for (const whole of [false, true]) feed.push({ cursor: '1', whole });
+      await watch.until(({ whole }) => whole === true);
+      watches.end('UNAVAILABLE');
+      expect(await watch.next()).toEqual({ ...interruption('1'), whole: true });
+    },
+  },
+  {
     name: 'a watch skips unknown kinds of change, and responses that say nothing new',
     async run(fixture) {
       const { watches, db } = await connected(fixture, 1);

@@ -59,6 +59,8 @@ class WatchBatch(NamedTuple):
     """The number of Raft groups whose changes are delayed."""
     resume: Optional[str] = None
     """The position within the initial state, in place of ``cursor``. Pass it as ``cursor`` to continue."""
+    whole: bool = False
+    """Transactions arrive whole. With several Raft groups, that needs feature level 15, and no ``partial``."""
 
 
 def watch_request(
@@ -70,6 +72,7 @@ def watch_request(
     cursor: Optional[str] = None,
     progress_interval: Seconds = 5.0,
     expiries: bool = False,
+    partial: bool = False,
 ) -> Any:
     """Checks the arguments of the client's ``watch``, and returns a ``WatchRequest``."""
     keys = [to_key(each) for each in _selected("key", key, "keys", keys)]
@@ -90,6 +93,7 @@ def watch_request(
         prefixes=prefixes if count else [b""],
         initial=to_flag("initial", initial),
         expiries=to_flag("expiries", expiries),
+        partial=to_flag("partial", partial),
         cursor=cursor,
         progress_interval_ms=round(seconds * 1000),
     )
@@ -116,4 +120,5 @@ def read_batch(response: Any) -> WatchBatch:
         if kind in _KINDS
     ]
     cursor, resume = response.cursor or None, response.resume or None
-    return WatchBatch(changes, cursor, response.synced, response.reset, response.unreachable_groups, resume)
+    status = response.synced, response.reset, response.unreachable_groups
+    return WatchBatch(changes, cursor, *status, resume, response.whole)

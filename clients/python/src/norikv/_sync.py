@@ -709,22 +709,24 @@ class Client(Core):
         prefixes: Iterable[Bytes] = OMITTED,
         initial: bool = False,
         expiries: bool = False,
+        partial: bool = False,
         cursor: Optional[str] = None,
         progress_interval: Seconds = 5.0,
         timeout: Optional[Seconds] = None,
     ) -> Watch:
-        """Streams the changes of keys and prefixes, or of all keys if it names none, in order per shard.
+        """Streams the changes of keys and prefixes, or of all keys if it names none, in whole transactions.
 
         The watch starts in ``with`` or at its first iteration, and reconnects by itself. It raises
         :class:`CompactedError` if it cannot continue without a gap.
 
         :param initial: deliver the existing keys first, as puts
         :param expiries: also deliver a change of kind ``expire`` when a key expires
+        :param partial: no Raft group waits for another, so a transaction may arrive in parts
         :param cursor: continue after the batch that had this ``cursor`` or ``resume``
         :param progress_interval: how often an idle stream proves that it is alive
         :param timeout: the deadline of the first batch
         """
-        request = watch_request(key, keys, prefix, prefixes, initial, cursor, progress_interval, expiries)
+        request = watch_request(key, keys, prefix, prefixes, initial, cursor, progress_interval, expiries, partial)
         return Watch(self, request, timeout)
 
     @explained

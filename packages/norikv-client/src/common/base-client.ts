@@ -545,7 +545,7 @@ export abstract class BaseClient {
     extra?: never,
   ): Watch<Change<Decoded<F, T>, string>>;
   /**
-   * Iterates over the changes of keys and prefixes, in batches and in order per shard. The watch starts with the first
+   * Iterates over the changes of keys and prefixes, in batches of whole transactions. The watch starts with the first
    * `next()`, and reconnects by itself. Leaving the loop or closing the client ends it. For expiry events, pass
    * `expiries: true`.
    *

@@ -104,12 +104,12 @@ export const TXN_TOUCH = shape("txn({ writes: [{ type: 'touch', key, ttlMs }] })
 export const INCREMENT = shape('increment(key, { by: 1 })', 'by min max ttlMs withExpiry timeoutMs signal');
 export const WATCH = shape(
   "watch({ prefix: 'user:' })",
-  'key keys prefix prefixes initial expiries cursor progressIntervalMs as signal',
+  'key keys prefix prefixes initial expiries partial cursor progressIntervalMs as signal',
 );
 export const LOCK = shape('lock(key, { ttlMs: 10_000 })', 'ttlMs value timeoutMs signal');
 export const LIVE_MAP = shape(
   "liveMap({ prefix: 'user:', onChange })",
-  'key keys prefix prefixes onChange onError as signal',
+  'key keys prefix prefixes partial onChange onError as signal',
 );
 export const SYNC = shape('sync({ timeoutMs })', 'timeoutMs signal');
 export const TOUCH = shape('touch(key, { ttlMs: 60_000 })', 'ttlMs ifVersion timeoutMs signal');

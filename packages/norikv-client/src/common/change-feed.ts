@@ -83,19 +83,28 @@ const toChange = ({ kind, key, value, version, expiresAtMs }: WatchChangeFields)
   return expiresAtMs === 0 ? change : { ...change, expiresAtMs };
 };
 
-const toBatch = ({ changes, cursor, resume, synced, reset, unreachableGroups }: WatchBatchFields): Batch => ({
+const toBatch = ({
+  changes,
+  cursor,
+  resume,
+  synced,
+  reset,
+  unreachableGroups,
+  whole = false,
+}: WatchBatchFields): Batch => ({
   changes: changes.map(toChange),
   cursor: cursor || undefined,
   resume,
   synced,
   reset,
   unreachableGroups,
+  whole,
 });
 
-type Status = Pick<Batch, 'cursor' | 'resume' | 'synced' | 'unreachableGroups'>;
+type Status = Pick<Batch, 'cursor' | 'resume' | 'synced' | 'unreachableGroups' | 'whole'>;
 
 const isNews = (
-  { changes, reset, cursor, resume, synced, unreachableGroups }: Batch,
+  { changes, reset, cursor, resume, synced, unreachableGroups, whole }: Batch,
   last: Status | undefined,
 ): boolean =>
   changes.length > 0 ||
@@ -104,6 +113,7 @@ const isNews = (
   cursor !== last.cursor ||
   resume !== last.resume ||
   synced !== last.synced ||
+  whole !== last.whole ||
   unreachableGroups !== last.unreachableGroups;
 
 /** A lost stream. Errors that do not come from a node, such as a malformed message, count as a lost connection. */
@@ -228,8 +238,8 @@ export class ChangeFeed<Stream extends WatchStream = WatchStream> implements Wat
       if (this.#leave === undefined) stopDeadline = this.#start();
       let batch: Batch | undefined;
       while (batch === undefined) batch = await this.#poll();
-      const { cursor, resume, synced, unreachableGroups } = batch;
-      this.#status = { cursor, resume, synced, unreachableGroups };
+      const { cursor, resume, synced, unreachableGroups, whole } = batch;
+      this.#status = { cursor, resume, synced, unreachableGroups, whole };
       this.#cursor = cursor ?? resume ?? (batch.reset ? '' : this.#cursor);
       this.#isLoading = cursor === undefined;
       if (this.#format === undefined) return { done: false, value: batch };
@@ -430,6 +440,7 @@ export class ChangeFeed<Stream extends WatchStream = WatchStream> implements Wat
     this.#isInterrupted = true;
     const position = this.#cursor || undefined;
     const [cursor, resume] = this.#isLoading ? [undefined, position] : [position];
-    return { changes: [], cursor, resume, synced: false, reset: false, unreachableGroups: 0 };
+    const whole = this.#status?.whole ?? false;
+    return { changes: [], cursor, resume, synced: false, reset: false, unreachableGroups: 0, whole };
   }
 }

@@ -13,6 +13,7 @@ export interface WatchRequest {
   readonly prefixes: Uint8Array[];
   readonly initial: boolean;
   readonly expiries: boolean;
+  readonly partial: boolean;
   /** Empty for none. */
   readonly cursor: string;
   readonly progressIntervalMs: number;
@@ -41,7 +42,8 @@ const toCursor = (cursor: unknown, initial: boolean): string => {
 
 /** @throws NoriError `INVALID_ARGUMENT` */
 export const toWatchRequest = (options: Partial<ExpiryWatchOptions>): WatchRequest => {
-  const { initial = false, expiries = false, progressIntervalMs = LIMITS.watchProgressMsDefault } = options;
+  const { initial = false, expiries = false, partial = false } = options;
+  const { progressIntervalMs = LIMITS.watchProgressMsDefault } = options;
   const keys = listOf('keys', options.key, options.keys);
   const prefixes = listOf('prefixes', options.prefix, options.prefixes);
   const count = keys.length + prefixes.length;
@@ -50,12 +52,14 @@ export const toWatchRequest = (options: Partial<ExpiryWatchOptions>): WatchReque
   }
   if (typeof initial !== 'boolean') throw invalidArgument('initial must be true or false');
   if (typeof expiries !== 'boolean') throw invalidArgument('expiries must be true or false');
+  if (typeof partial !== 'boolean') throw invalidArgument('partial must be true or false');
   checkInteger('progressIntervalMs', progressIntervalMs, LIMITS.watchProgressMsMin, LIMITS.watchProgressMsMax);
   return {
     keys: keys.map(unpooledRows.toKey),
     prefixes: count === 0 ? [new Uint8Array(0)] : prefixes.map(toPrefix),
     initial,
     expiries,
+    partial,
     cursor: toCursor(options.cursor, initial),
     progressIntervalMs,
   };

@@ -18,6 +18,8 @@ export interface WatchRanges {
 export interface WatchOptions extends WatchRanges {
   /** Deliver the existing keys first, as puts. Ignored with a `cursor`. */
   readonly initial?: boolean | undefined;
+  /** No Raft group waits for another, so a transaction may arrive in parts. */
+  readonly partial?: boolean | undefined;
   /** Continue after the batch that had this `cursor` or `resume`. The keys and prefixes must be the same. */
   readonly cursor?: string | undefined;
   /** How often an idle stream proves that it is alive, from 200 to 60,000. Default: 5,000. */
@@ -75,7 +77,7 @@ export type ChangeOrExpiry<Value = ResultBytes, Key = ResultBytes> = Change<Valu
 
 /** One step of a watch. */
 export interface WatchBatch<C extends ChangeOrExpiry<unknown, Bytes> = Change> {
-  /** Possibly none. What one transaction or atomic batch changes in one shard is always in one batch. */
+  /** Possibly none. Those of one key are in order. */
   readonly changes: C[];
   /** The position after this batch. Undefined until the initial state is complete. */
   readonly cursor: string | undefined;
@@ -87,6 +89,8 @@ export interface WatchBatch<C extends ChangeOrExpiry<unknown, Bytes> = Change> {
   readonly reset: boolean;
   /** The number of Raft groups whose changes are delayed because they have no reachable leader. */
   readonly unreachableGroups: number;
+  /** Transactions arrive whole. With several Raft groups, that needs feature level 15, and no `partial`. */
+  readonly whole: boolean;
 }
 
 /** The batches of a watch. It can be consumed once. */

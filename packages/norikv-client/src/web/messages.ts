@@ -90,6 +90,7 @@ export const watchRequest = (request: WatchRequest) =>
     ...bytes(4, new TextEncoder().encode(request.cursor)),
     ...scalar(5, request.progressIntervalMs),
     ...scalar(6, request.expiries),
+    ...scalar(7, request.partial),
   ]);
 
 /** The fields of an `ErrorDetail` that callers see. */

@@ -4,7 +4,7 @@ import { NoriError } from '../../src/common/errors.js';
 import type { ChangeOrExpiry, ExpiryWatchOptions, WatchBatch } from '../../src/index.js';
 import { change, ScriptedClient, utf8, VERSION } from '../support/scripted-client.js';
 
-const INTERRUPTED = { changes: [], synced: false, reset: false, unreachableGroups: 0 };
+const INTERRUPTED = { changes: [], synced: false, reset: false, unreachableGroups: 0, whole: false };
 
 /** Consumes a watch in the background. */
 const consume = (options: Partial<ExpiryWatchOptions> = {}) => {

@@ -71,6 +71,14 @@ test('onChange names each changed key once, none for staleness, and all after a 
   expect(onChange.mock.calls).toEqual([[['c', 'a']], [[]], [['b', 'c', 'd']]]);
 });
 
+test.each([false, true])('passes partial: %s to its watch, also after a sync', async (partial) => {
+  const { client, map } = await open([], { partial });
+  const synced = map.sync();
+  await client.send();
+  await synced;
+  expect(client.streams.map(({ request }) => request.partial)).toEqual([partial, partial]);
+});
+
 describe('sync', () => {
   const opened = async () => {
     const { client, map, seen } = await open([change('put', 'a')]);

@@ -14,6 +14,7 @@ interface WatchFlags {
   readonly prefix?: readonly string[];
   readonly initial?: true;
   readonly expiries?: true;
+  readonly partial?: true;
   readonly cursor?: string;
   readonly cursorFile?: string;
 }
@@ -34,11 +35,12 @@ export const watchCommand = (): Command =>
     .option('--prefix <TEXT>', 'watch the keys with this prefix; repeatable', collect('--prefix'))
     .option('--initial', 'print the existing keys first, unless there is a cursor')
     .option('--expiries', 'also print when a key expires, and the expiry time of each put')
+    .option('--partial', 'let no Raft group wait for another, so that a transaction may arrive in parts')
     .option('--cursor <CURSOR>', 'resume after this cursor, with the same keys and prefixes')
     .option('--cursor-file <FILE>', 'resume from this file if it exists, and keep the latest cursor in it')
     .action(async (keys: readonly string[], flags: WatchFlags, command: Command) => {
       const session = sessionOptions(command);
-      const { prefix: prefixes = [], initial = false, expiries = false } = flags;
+      const { prefix: prefixes = [], initial = false, expiries = false, partial = false } = flags;
       const selection = { ...(keys.length > 0 && { keys }), ...(prefixes.length > 0 && { prefixes }) };
       if (flags.cursor !== undefined && flags.cursorFile !== undefined) {
         throw usageFailure('--cursor and --cursor-file are mutually exclusive');
@@ -65,7 +67,7 @@ export const watchCommand = (): Command =>
       const signal = stopSignal(reportCursor);
       try {
         await withClient(session, async (client) => {
-          for await (const batch of client.watch({ ...selection, initial, expiries, cursor, signal })) {
+          for await (const batch of client.watch({ ...selection, initial, expiries, partial, cursor, signal })) {
             // The reader discards its keys at a reset, so no later run may continue from before it.
             if (batch.reset) await moveTo(undefined);
             await write(batch);

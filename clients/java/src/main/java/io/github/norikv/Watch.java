@@ -18,7 +18,7 @@ import java.util.Collection;
  * }
  * }</pre>
  *
- * <p>Order is per shard. A watch has 1 to 1,024 keys and prefixes, which may overlap, or {@link #allKeys}.
+ * <p>Transactions arrive whole. A watch has 1 to 1,024 keys and prefixes, which may overlap, or {@link #allKeys}.
  */
 @CheckReturnValue
 public final class Watch {
@@ -141,6 +141,15 @@ public final class Watch {
    */
   public Watch withExpiries() {
     return with(request.toBuilder().setExpiries(true));
+  }
+
+  /**
+   * Lets no Raft group wait for another, so a transaction may arrive in parts.
+   *
+   * @return the modified watch
+   */
+  public Watch partial() {
+    return with(request.toBuilder().setPartial(true));
   }
 
   /**

@@ -19,6 +19,7 @@ public final class WatchBatch {
   private final String resume;
   private final boolean isSynced;
   private final boolean isReset;
+  private final boolean isWhole;
   private final int unreachableGroups;
 
   /** Skips changes of unknown kinds. Throws {@code INTERNAL} if the columns differ in length. */
@@ -43,6 +44,7 @@ public final class WatchBatch {
     resume = response.getResume();
     isSynced = response.getSynced();
     isReset = response.getReset();
+    isWhole = response.getWhole();
     unreachableGroups = response.getUnreachableGroups();
   }
 
@@ -52,6 +54,7 @@ public final class WatchBatch {
     resume = original.resume;
     this.isSynced = isSynced;
     isReset = original.isReset;
+    isWhole = original.isWhole;
     unreachableGroups = original.unreachableGroups;
   }
 
@@ -82,6 +85,11 @@ public final class WatchBatch {
   /** {@return whether the initial state starts, or starts over, with this batch} If so, discard what you have. */
   public boolean isReset() {
     return isReset;
+  }
+
+  /** {@return whether transactions arrive whole} Several groups need feature level 15, and no {@link Watch#partial}. */
+  public boolean isWhole() {
+    return isWhole;
   }
 
   /** {@return the number of watched Raft groups whose changes are delayed} */

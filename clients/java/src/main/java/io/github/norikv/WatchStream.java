@@ -132,7 +132,8 @@ final class WatchStream {
     call = new Call(channel);
     call.grpc.start(call, headers);
     // A consumer that has passed a `resume` need not have asked for the initial state.
-    call.grpc.sendMessage(request.toBuilder().setCursor(cursor).setInitial(request.getInitial() || isLoading()).build());
+    boolean initial = request.getInitial() || isLoading();
+    call.grpc.sendMessage(request.toBuilder().setCursor(cursor).setInitial(initial).build());
     call.grpc.halfClose();
     call.requestResponse();
     checkSilenceIn(silenceMax());
@@ -181,7 +182,8 @@ final class WatchStream {
   private void received(WatchResponse response) {
     var batch = new WatchBatch(response);
     var next = WatchResponse.newBuilder().setCursor(response.getCursor()).setResume(response.getResume())
-        .setSynced(response.getSynced()).setUnreachableGroups(response.getUnreachableGroups()).build();
+        .setSynced(response.getSynced()).setUnreachableGroups(response.getUnreachableGroups())
+        .setWhole(response.getWhole()).build();
     if (!batch.changes().isEmpty() || batch.isReset() || !next.equals(position)) {
       watcher.offer(batch, response.getSerializedSize(), false);
     }

@@ -15,32 +15,23 @@ import { randomUUID } from 'node:crypto';
  * @typedef {StoredJob & { key: string }} Job
  */
 
-/** A job is usually committed within this time after its producer read the clock. */
-const SETTLE_MS = 1000;
 /** Times are padded, so that they sort as text. */
 const TIME_DIGITS = 14;
 
 export class JobQueue {
   #db;
   #options;
-  /**
-   * Where claims start to scan. Finished jobs leave tombstones until a compaction, and a scan from the start of the
-   * queue would step over all of them. It is only a hint: `#sweep` finds the jobs that arrive below it.
-   */
-  #from;
-  #sweptAtMs = performance.now();
 
   /**
    * @param {Db} db
    * @param {string} name
-   * @param {{ leaseMs?: number, attempts?: number, retryMs?: number, sweepMs?: number }} options
+   * @param {{ leaseMs?: number, attempts?: number, retryMs?: number }} options
    */
-  constructor(db, name, { leaseMs = 30_000, attempts = 5, retryMs = 1000, sweepMs = 10_000 } = {}) {
+  constructor(db, name, { leaseMs = 30_000, attempts = 5, retryMs = 1000 } = {}) {
     this.#db = db;
-    this.#options = { leaseMs, attempts, retryMs, sweepMs };
+    this.#options = { leaseMs, attempts, retryMs };
     this.duePrefix = `jobs:{${name}}:due:`;
     this.deadPrefix = `jobs:{${name}}:dead:`;
-    this.#from = this.duePrefix;
   }
 
   /**
@@ -56,19 +47,12 @@ export class JobQueue {
 
   /** @returns {Promise<Job | undefined>} the first due job, which is leased for `leaseMs` */
   async claim() {
-    await this.#sweep();
     for (;;) {
-      const { from, next, found, job } = await this.#db.transact(async (tx) => {
-        const from = this.#from;
-        const nowMs = Date.now();
-        const settled = this.#keyAt(nowMs - SETTLE_MS);
-        const range = { prefix: this.duePrefix, gte: min(from, settled), lt: this.#keyAt(nowMs + 1) };
+      const { found, job } = await this.#db.transact(async (tx) => {
+        const range = { prefix: this.duePrefix, lt: this.#keyAt(Date.now() + 1) };
         const [first] = (await tx.page({ ...range, limit: 1, as: 'json' })).entries;
-        const job = first && this.#lease(tx, first.key, first.value);
-        return { from, next: min(first?.key ?? settled, settled), found: first !== undefined, job };
+        return { found: first !== undefined, job: first && this.#lease(tx, first.key, first.value) };
       });
-      // Do not undo a sweep that has lowered the bound meanwhile.
-      if (this.#from === from) this.#from = next;
       if (job || !found) return job;
     }
   }
@@ -123,19 +107,8 @@ export class JobQueue {
     return key;
   }
 
-  /** Every `sweepMs`, lowers the bound to the first job. A slow clock or a slow commit can put one below it. */
-  async #sweep() {
-    if (performance.now() - this.#sweptAtMs < this.#options.sweepMs) return;
-    this.#sweptAtMs = performance.now();
-    const [first] = (await this.#db.page({ prefix: this.duePrefix, limit: 1, as: 'json' })).entries;
-    if (first) this.#from = min(this.#from, first.key);
-  }
-
   /** @param {number} timeMs */
   #keyAt(timeMs) {
     return this.duePrefix + String(timeMs).padStart(TIME_DIGITS, '0');
   }
 }
-
-/** @type {(a: string, b: string) => string} */
-const min = (a, b) => (a < b ? a : b);

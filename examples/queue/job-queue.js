@@ -5,9 +5,6 @@
 //   last              the number of the newest job
 //
 // An atomic batch moves a job, so it is always in exactly one place.
-//
-// A scan has to skip tombstones, so scanning from the start would get slower with every finished job. The queue
-// therefore keeps its front position and its leases in memory.
 import { Lsm } from 'nori-lsm';
 
 const key = (place, number) => `${place}:${String(number).padStart(16, '0')}`;
@@ -16,9 +13,6 @@ const encode = (value) => JSON.stringify(value);
 export class JobQueue {
   #db;
   #last;
-  /** Waiting jobs have at least this number, except requeued ones. */
-  #front = 0;
-  #requeued = new Set();
   /** The lease expiry of each reserved job. */
   #leases = new Map();
   /** Serializes operations, because each reads state and then changes it. */
@@ -66,7 +60,6 @@ export class JobQueue {
         { type: 'delete', key: key('ready', number) },
         { type: 'put', key: key('leased', number), value: encode(job) },
       ]);
-      if (!this.#requeued.delete(number)) this.#front = number + 1;
       this.#leases.set(number, job.until);
       return job;
     });
@@ -88,11 +81,8 @@ export class JobQueue {
     await this.#db.close();
   }
 
-  /** The oldest waiting job: a requeued one, or else the first from the front. */
   async #oldest() {
-    if (this.#requeued.size > 0) return this.#db.getJson(key('ready', Math.min(...this.#requeued)));
-    const range = { gte: key('ready', this.#front), prefix: 'ready:', limit: 1, as: 'json' };
-    for await (const [, job] of this.#db.scan(range)) return job;
+    for await (const [, job] of this.#db.scan({ prefix: 'ready:', limit: 1, as: 'json' })) return job;
   }
 
   /** Requeues leased jobs at their original positions. */
@@ -105,10 +95,7 @@ export class JobQueue {
       operations.push({ type: 'put', key: key('ready', number), value: encode(job) });
     }
     await this.#db.batch(operations);
-    for (const number of numbers) {
-      this.#leases.delete(number);
-      if (number < this.#front) this.#requeued.add(number);
-    }
+    for (const number of numbers) this.#leases.delete(number);
   }
 
   #serialize(work) {

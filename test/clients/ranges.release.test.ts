@@ -26,8 +26,7 @@ const checkEverySdk = async (address: string, checkGap: () => Promise<void>): Pr
   const own = await NoriClient.connect({ endpoints: [address], timeoutMs });
   onTestFinished(() => own.close());
   const store = (keys: readonly string[]) => Promise.all(keys.map((key) => own.put(key, 'value')));
-  await store([...MANY, ...GAP]);
-  await Promise.all(GAP.map((key) => own.delete(key)));
+  await store(MANY);
 
   const sessions = new Map<string, Session>();
   for (const { name, driver: command } of tested) {
@@ -35,7 +34,9 @@ const checkEverySdk = async (address: string, checkGap: () => Promise<void>): Pr
     onTestFinished(async () => void (await driver.end()));
     const db = new Session(await driver.connect({ endpoints: [address], consistency: 'stale', timeoutMs }));
     sessions.set(name, db);
-    await store(AFTER_GAP);
+    // A scan seeks past a gap that an earlier one has passed, so each SDK gets a new one.
+    await store([...GAP, ...AFTER_GAP]);
+    await Promise.all(GAP.map((key) => own.delete(key)));
     await checkGap();
     for (const [prefix, keys] of Object.entries({ 'many:': MANY, '{sparse}': AFTER_GAP })) {
       const range = { prefix, consistency: 'lease' };

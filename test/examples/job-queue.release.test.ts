@@ -68,14 +68,11 @@ test('a job that fails or outlasts its lease at each attempt becomes a dead lett
   expect(dead.sort()).toEqual(['fails: second', 'hangs: The lease expired']);
 });
 
-test('a sweep finds the jobs that arrive below the lower bound, while others are due', async () => {
-  const queue = newQueue({ sweepMs: HOUR_MS });
+test('claims the jobs that arrive before those already claimed', async () => {
+  const queue = newQueue();
   for (let i = 0; i < 3; i++) await add(queue, 'punctual');
   await queue.claim();
   for (const hours of [2, 1]) await add(queue, `${hours} h late`, -hours * HOUR_MS);
-  expect((await queue.claim()).payload).toBe('punctual');
-  const now = performance.now.bind(performance);
-  vi.spyOn(performance, 'now').mockImplementation(() => now() + HOUR_MS);
   for (const payload of ['2 h late', '1 h late', 'punctual']) expect((await queue.claim()).payload).toBe(payload);
 });
 
@@ -85,10 +82,7 @@ test('32 consumers claim each job once, with few runs, while jobs are in progres
     runs++;
     return fn(tx);
   };
-  const queue = newQueue(
-    {},
-    { page: (range) => db.page(range), transact: (fn) => db.transact(counted(fn), { timeoutMs: 60_000 }) },
-  );
+  const queue = newQueue({}, { transact: (fn) => db.transact(counted(fn), { timeoutMs: 60_000 }) });
   const jobs = Array.from({ length: 600 }, (_, i) => i);
   await db.transact((tx) => jobs.map((job) => queue.enqueue(tx, job)));
   const claimed: number[] = [];

@@ -197,6 +197,12 @@ export abstract class KeyedStore {
     checkRange(options, MERGED_CURSOR);
     // All prefixes have one length.
     if (prefixes?.[0]?.length === 0) throw invalid('A prefix of mergedCursor is empty. To read all keys, use cursor');
+    const { expiredToMs: times } = options;
+    if (
+      times !== undefined &&
+      !(Array.isArray(times) && times.length === prefixes?.length && times.every(Number.isFinite))
+    )
+      throw invalid('expiredToMs must be an array with one time for each prefix');
     return this.#openMerged(prefixes, options);
   }
 

@@ -157,7 +157,7 @@ export const CURSOR: CallShape<keyof CursorOptions> = {
 
 export const MERGED_CURSOR: CallShape<keyof MergedCursorOptions> = {
   title: 'mergedCursor',
-  names: namesOf({ ...ITERATION, stepsMax: true, asyncReads: true, showDeletedAfter: true }),
+  names: namesOf({ ...ITERATION, stepsMax: true, asyncReads: true, showDeletedAfter: true, expiredToMs: true }),
 };
 
 export const SIZE_RANGE: CallShape<keyof KeyBounds> = { title: 'approximateSize', names: namesOf(BOUNDS) };

@@ -32,4 +32,10 @@ export interface InternalIterator {
   last(): void;
   next(): void;
   previous(): void;
+  /**
+   * Reports that the current entry is newer than `readSeq`, or not the first version of its key that the reader meets.
+   * The next step may then pass the key's other versions, except the one that the reader sees. Only memtables need
+   * this, because a table has at most one version for each snapshot.
+   */
+  noteUnneeded?(readSeq: number): void;
 }

@@ -134,6 +134,8 @@ export type MergedCursorOptions = Omit<CursorOptions, 'expiringTablesOnly' | 'sk
    * Only an open snapshot at or below the number keeps compaction from dropping such deletes. Default: none.
    */
   readonly showDeletedAfter?: number | undefined;
+  /** One time for each prefix. Entries that expire at or before it are hidden, even with `showExpired`. Default: none. */
+  readonly expiredToMs?: readonly number[] | undefined;
 };
 
 /**

@@ -71,6 +71,8 @@ export interface ResolvedOptions {
   readonly collectMarks: (() => Iterable<readonly [number, Uint8Array]>) | undefined;
   readonly onDurable: ((sealSequence: number) => void) | undefined;
   readonly expiry: ExpirySource;
+  /** False if the caller's `expiry` decides, which may use another time for each key. */
+  readonly expiresByClock: boolean;
   readonly compactionFilter: CompactionFilterSpec | undefined;
   readonly tolerateDamage: boolean;
   readonly onDamageChange: (() => void) | undefined;
@@ -147,6 +149,7 @@ export const resolveOptions = (options: LsmOptions, workerExecutor: () => TaskEx
     collectMarks: options.collectMarks,
     onDurable: options.onDurable,
     expiry: options.expiry ?? { readNowMs: () => clock.now(), durableNowMs: () => clock.now() },
+    expiresByClock: !options.expiry,
     compactionFilter: options.compactionFilter && filterSpec(options.compactionFilter),
     tolerateDamage: !readOnly && (options.tolerateDamage ?? false),
     onDamageChange: options.onDamageChange,

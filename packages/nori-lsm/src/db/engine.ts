@@ -24,6 +24,7 @@ import { ArenaPool } from '../memtable/arena-pool.js';
 import { EMPTY_BYTES } from '../memtable/btree.js';
 import { batchFootprint, Memtable } from '../memtable/memtable.js';
 import { MemtableIterator } from '../memtable/memtable-iterator.js';
+import { DeadSpans } from '../read/dead-spans.js';
 import { DiskReads } from '../read/disk-reads.js';
 import { LiveRangeTombstones } from '../read/live-range-tombstones.js';
 import { PinList } from '../read/pins.js';
@@ -85,6 +86,7 @@ export class Engine {
   readonly #pins: PinList;
   readonly #snapshots: SnapshotList;
   readonly #ranges: LiveRangeTombstones;
+  readonly #dead: DeadSpans;
   readonly #pool: ArenaPool;
   /** Full size of a memtable's arena. */
   readonly #arenaBytes: number;
@@ -101,6 +103,7 @@ export class Engine {
     this.#metrics = metrics;
     this.#pins = new PinList(options.clock, (pin, openMs) => metrics.leaked(pin, openMs, options.clock.now()));
     this.#snapshots = new SnapshotList(this.#pins);
+    this.#dead = new DeadSpans(this.#snapshots);
     this.#hasPrepared = options.readOnly;
     this.#arenaBytes = EMPTY_BYTES + options.memtableBytes;
     this.#pool = new ArenaPool(this.#arenaBytes, options.memtablesMax);
@@ -122,6 +125,8 @@ export class Engine {
       pins: this.#pins,
       snapshots: this.#snapshots,
       expiry: options.expiry,
+      expiresByClock: options.expiresByClock,
+      dead: this.#dead,
       clock: options.clock,
       disk,
       skips: this.skips,
@@ -170,6 +175,7 @@ export class Engine {
       if (kinds[i] !== KIND_RANGE_TOMBSTONE) {
         memtable.entries.put(keys[i]!, seq, kinds[i]!, expiries[i]!, values[i]!, pinnedSeq);
         if (kinds[i] === KIND_TOMBSTONE) memtable.deleted.add(keys[i]!, 0, keys[i]!.length);
+        this.#dead.written(keys[i]!, 0, keys[i]!.length);
       } else ranges.push({ seq, start: copyOf(keys[i]!), end: copyOf(values[i]!) });
     }
     if (ranges.length > 0) this.#addRanges(memtable, ranges);
@@ -180,7 +186,7 @@ export class Engine {
   /** Applies a WAL record, which already has its sequence numbers. */
   applyRecord(record: Uint8Array, header: LogRecordHeader, position: number | undefined): void {
     if (this.#ahead[0] === record) this.#ahead.shift();
-    else applyLogRecord(record, header, this.#memtableFor(header.footprint));
+    else applyLogRecord(record, header, this.#memtableFor(header.footprint), this.#dead);
     if (header.hasRanges) this.#addRanges(this.#state.active, rangesOf(record, header));
     globalThis.NORI_CHECKS && mustAscend('sequence numbers only grow', this.#state.lastSeq + 1, header.firstSeq);
     this.#state.lastSeq = header.lastSeq;
@@ -197,7 +203,7 @@ export class Engine {
     if (this.#ahead.includes(record) || !this.#state.active.hasRoom(header.footprint)) return;
     this.#reserve(header.footprint);
     this.#ahead.push(record);
-    applyLogRecord(record, header, this.#state.active);
+    applyLogRecord(record, header, this.#state.active, this.#dead);
   }
 
   /** Removes a record that was inserted ahead, if it is still in the memtable. */
@@ -229,6 +235,7 @@ export class Engine {
   ingested(seq: number, ranges: readonly RangeTombstone[]): void {
     globalThis.NORI_CHECKS && mustAscend('sequence numbers only grow', this.#state.lastSeq, seq);
     this.#state.lastSeq = seq;
+    this.#dead.clear();
     if (ranges.length > 0) this.#ranges.add(ranges);
     this.background.damage.update();
   }
@@ -260,6 +267,7 @@ export class Engine {
     }
     if (segmentStart !== undefined) this.#logPosition = segmentStart;
     this.#state.active = next;
+    this.#dead.forgetUnused();
     if (!memtable.isEmpty) this.#state.sealed = [memtable, ...this.#state.sealed];
     this.flusher.add({
       memtable,

@@ -6,6 +6,8 @@ import { SortedRun } from '../table/sorted-run.js';
 import type { Table } from '../table/table.js';
 import { firstEndingAtOrAfter } from '../table/table-iterator.js';
 
+let generations = 0;
+
 /**
  * An immutable list of tables per level. L0 tables may overlap and are ordered newest first. The tables of every other
  * level are disjoint and in key order. Successive versions share the arrays of unchanged levels.
@@ -16,6 +18,8 @@ import { firstEndingAtOrAfter } from '../table/table-iterator.js';
  * A version starts with one reference. The last {@link Version.release} releases its tables.
  */
 export class Version {
+  /** Larger in each later version. */
+  readonly generation = ++generations;
   readonly levels: readonly (readonly Table[])[];
   readonly #sizes: readonly LevelSize[];
   #references = 1;

@@ -1,8 +1,12 @@
-import { prefixHigh, prefixLow } from '../base/bytes.js';
+import { compareRange, prefixHigh, prefixLow } from '../base/bytes.js';
 import type { InternalIterator } from '../base/internal-iterator.js';
 import { type BTree, BTreePosition } from './btree.js';
 
 const NO_BYTES = new Uint8Array(0);
+/** Two unneeded versions this far apart are compared. If they have one key, a seek passes its other versions. */
+const VERSIONS_MAX = 8;
+/** In place of a change count: the next step is such a seek. */
+const SKIPS_VERSIONS = -1;
 
 /** Iterates over a memtable. If the memtable changes meanwhile, the iterator seeks back to its current entry. */
 export class MemtableIterator implements InternalIterator {
@@ -19,6 +23,11 @@ export class MemtableIterator implements InternalIterator {
   readonly #position = new BTreePosition();
   /** The tree's change count when the position was found. */
   #changes = 0;
+  #unneeded = 0;
+  /** The key of the last unneeded version that was compared. */
+  #notedStart = 0;
+  #notedLength = -1;
+  #readSeq = 0;
 
   /** @param access `full-scan` prefetches each leaf's entries into the CPU cache */
   constructor(entries: BTree, access: 'full-scan' | 'seeks' = 'seeks') {
@@ -79,7 +88,24 @@ export class MemtableIterator implements InternalIterator {
     this.#load();
   }
 
+  noteUnneeded(readSeq: number): void {
+    if (++this.#unneeded % VERSIONS_MAX !== 0) return;
+    const { keyBytes, keyStart, keyLength } = this;
+    const isSameKey =
+      keyLength === this.#notedLength &&
+      compareRange(keyBytes, keyStart, keyLength, keyBytes, this.#notedStart, keyLength, 0) === 0;
+    if (isSameKey) this.#changes = SKIPS_VERSIONS;
+    this.#notedStart = keyStart;
+    this.#notedLength = keyLength;
+    this.#readSeq = readSeq;
+  }
+
   next(): void {
+    if (this.#changes === SKIPS_VERSIONS) {
+      this.#seekVersion(this.seq > this.#readSeq ? this.#readSeq : 0);
+      this.#load();
+      return;
+    }
     const { entry } = this.#position;
     if (this.#changes !== this.#entries.changes) this.#reseek();
     // If the entry was rolled back meanwhile, the seek has already landed on its successor.
@@ -88,6 +114,10 @@ export class MemtableIterator implements InternalIterator {
   }
 
   previous(): void {
+    if (this.#changes === SKIPS_VERSIONS) {
+      this.#skipVersionsBackward();
+      return;
+    }
     if (this.#changes !== this.#entries.changes) this.#reseek();
     this.#entries.previous(this.#position);
     this.#load();
@@ -95,7 +125,21 @@ export class MemtableIterator implements InternalIterator {
 
   #reseek(): void {
     // The entry may have been overwritten with a newer version of its key.
-    const seq = this.#entries.seqOf(this.#position.entry);
+    this.#seekVersion(this.#entries.seqOf(this.#position.entry));
+  }
+
+  /** Moves to the newest version that the reader sees, or from there on to the previous key. */
+  #skipVersionsBackward(): void {
+    const { seq, keyStart } = this;
+    if (seq > this.#readSeq) this.seekBefore(this.keyBytes.subarray(keyStart, keyStart + this.keyLength));
+    else {
+      this.#seekVersion(this.#readSeq);
+      this.#load();
+      if (this.seq === seq) this.previous();
+    }
+  }
+
+  #seekVersion(seq: number): void {
     this.#entries.seek(this.#position, this.keyBytes, this.keyStart, this.keyLength, seq);
   }
 

@@ -8,6 +8,7 @@ import { KIND_PUT } from '../base/limits.js';
 import { type FragmentedRangeTombstones, RangeTombstoneCursor } from '../base/range-tombstones.js';
 import type { Cursor } from '../base/read-types.js';
 import type { BlockLoader } from './block-loader.js';
+import { DeadRun, type DeadRunContext } from './dead-run.js';
 import type { MergingIterator } from './merging-iterator.js';
 import { Pin, type PinList } from './pins.js';
 import type { SkipCounter } from './skip-counter.js';
@@ -28,6 +29,8 @@ export interface CursorContext {
   /** Returns the time against which a key's expiry is checked. Undefined: expired entries are returned. */
   readonly readNowMs: ((key: Uint8Array) => number) | undefined;
   readonly skips: SkipCounter;
+  /** Undefined if the cursor does not see every entry of its range. */
+  readonly dead: DeadRunContext | undefined;
   /** Converts a read failure to an `LsmError`. */
   readonly failed: (error: unknown) => Error;
   /** Keeps the merge's sources alive. Closing it closes the cursor. */
@@ -89,6 +92,7 @@ export class DbCursor implements Cursor {
   #hidden = 0;
   /** Entries have been counted since the last one that was returned. */
   #hasSkipped = false;
+  #dead: DeadRun | undefined;
   #version = 0;
   #keyCopy: Uint8Array | undefined;
   /** Entries that this move may still examine. Negative: unlimited. */
@@ -204,6 +208,7 @@ export class DbCursor implements Cursor {
     const { lower, upper } = this.#range;
     // A new positioning abandons a deferred move.
     if (this.#merge.isDeferred) this.#context.loader!.clear();
+    this.#dead = undefined;
     if (this.#reverse) this.#bounds.lower = end === undefined || compareKeys(end, lower) < 0 ? lower : keyAfter(end);
     else
       this.#bounds.upper =
@@ -319,7 +324,7 @@ export class DbCursor implements Cursor {
     const merge = this.#merge;
     const upper = this.#bounds.upper;
     let skipping = from === 'after-saved-key';
-    for (; merge.valid; this.#advance()) {
+    while (merge.valid) {
       if (this.#stepsLeft-- === 0) {
         this.#suspend(skipping);
         return;
@@ -327,6 +332,8 @@ export class DbCursor implements Cursor {
       const top = merge.top;
       if (skipping && this.#isSavedKey(top)) {
         this.#count(top);
+        top.noteUnneeded?.(this.#seq);
+        this.#advance();
         continue;
       }
       if (
@@ -335,7 +342,11 @@ export class DbCursor implements Cursor {
       ) {
         return;
       }
-      if (top.seq > this.#seq) continue;
+      if (this.#dead !== undefined && this.#seekPastDead(this.#dead, top)) continue;
+      if (top.seq > this.#seq) {
+        this.#passNewer(top);
+        continue;
+      }
       this.#saveKey(top);
       skipping = true;
       if (this.#isLive(top)) {
@@ -348,6 +359,7 @@ export class DbCursor implements Cursor {
         return;
       }
       this.#count(top);
+      this.#advance();
     }
     if (merge.isDeferred) this.#suspend(skipping);
   }
@@ -364,7 +376,7 @@ export class DbCursor implements Cursor {
     const lower = this.#bounds.lower;
     let haveKey = isAtKey;
     let live = isAtLive;
-    for (; merge.valid; this.#advance()) {
+    while (merge.valid) {
       if (this.#stepsLeft-- === 0) {
         this.#suspend(haveKey, live);
         return;
@@ -376,9 +388,14 @@ export class DbCursor implements Cursor {
         this.#passSavedKey();
       }
       if (compareRange(top.keyBytes, top.keyStart, top.keyLength, lower, 0, lower.length, 0) < 0) break;
-      if (top.seq > this.#seq) continue;
+      if (!haveKey && this.#dead !== undefined && this.#seekPastDead(this.#dead, top)) continue;
+      if (top.seq > this.#seq) {
+        this.#passNewer(top);
+        continue;
+      }
       this.#count(top);
-      if (!haveKey) this.#saveKey(top);
+      if (haveKey) top.noteUnneeded?.(this.#seq);
+      else this.#saveKey(top);
       haveKey = true;
       live = this.#isLive(top);
       if (live) {
@@ -386,16 +403,43 @@ export class DbCursor implements Cursor {
         this.#expiresAtMs = top.expiresAtMs;
         this.#version = top.seq;
       }
+      this.#advance();
     }
     if (merge.isDeferred) this.#suspend(haveKey, live);
     else this.#valid = live;
-    if (this.#valid) this.#context.skips.arrive(this.#expiresAtMs);
+    if (!this.#valid) return;
+    this.#context.skips.arrive(this.#expiresAtMs);
+    this.#dead = undefined;
+  }
+
+  #passNewer(top: InternalIterator): void {
+    this.#dead = undefined;
+    top.noteUnneeded?.(this.#seq);
+    this.#advance();
+  }
+
+  /** False unless the key is in a known span of dead keys. */
+  #seekPastDead(dead: DeadRun, top: InternalIterator): boolean {
+    const bound = dead.arrive(top.keyBytes, top.keyStart, top.keyLength);
+    if (bound === undefined) return false;
+    if (this.#isForward) this.#merge.seek(bound, NEWEST, this.#bounds.upper);
+    else this.#merge.seekBefore(bound);
+    return true;
+  }
+
+  #passDead(seq: number, expiredAtMs: number): false {
+    const { dead } = this.#context;
+    if (dead === undefined) return false;
+    this.#dead ??= new DeadRun(dead, this.#bounds, this.#isForward ? 1 : -1, 0);
+    if (!this.#dead.pass(seq, expiredAtMs)) this.#dead = undefined;
+    return false;
   }
 
   #arrive(top: InternalIterator): void {
     this.#count(top);
     this.#context.skips.arrive(this.#expiresAtMs);
     this.#hasSkipped = false;
+    this.#dead = undefined;
   }
 
   #count(top: InternalIterator): void {
@@ -423,17 +467,19 @@ export class DbCursor implements Cursor {
     return true;
   }
 
+  /** Also adds a dead entry to the current run. */
   #isLive(top: InternalIterator): boolean {
-    if (top.kind !== KIND_PUT) return false;
+    if (top.kind !== KIND_PUT) return this.#passDead(top.seq, 0);
     if (this.#rangeCursor?.hides(top.keyBytes, top.keyStart, top.keyLength, top.seq, this.#seq)) {
       this.#hidden++;
-      return false;
+      return this.#passDead(top.seq, 0);
     }
     this.#hidden = 0;
     const { expiresAtMs } = top;
     const { readNowMs } = this.#context;
     if (expiresAtMs === 0 || readNowMs === undefined) return true;
-    return expiresAtMs > readNowMs(top.keyBytes.slice(top.keyStart, top.keyStart + top.keyLength));
+    const nowMs = readNowMs(top.keyBytes.slice(top.keyStart, top.keyStart + top.keyLength));
+    return expiresAtMs > nowMs || this.#passDead(top.seq, expiresAtMs);
   }
 
   #saveKey(top: InternalIterator): void {

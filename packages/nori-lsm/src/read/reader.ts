@@ -33,6 +33,8 @@ import { firstEndingAtOrAfter, type IterableTable, TableIterator } from '../tabl
 import type { Condition, PrefetchedVersion } from '../write/conditions.js';
 import { BlockLoader, cacheOnly, LookupLoader, type LookupSource } from './block-loader.js';
 import { CursorPin, DbCursor } from './db-cursor.js';
+import type { DeadRunContext } from './dead-run.js';
+import type { DeadSpans } from './dead-spans.js';
 import type { DiskReads } from './disk-reads.js';
 import type { LiveRangeTombstones } from './live-range-tombstones.js';
 import type { KeyDirectories } from './merged/directory-chooser.js';
@@ -75,6 +77,8 @@ export interface ReaderDependencies {
   readonly pins: PinList;
   readonly snapshots: SnapshotList;
   readonly expiry: ExpirySource;
+  readonly expiresByClock: boolean;
+  readonly dead: DeadSpans;
   readonly clock: Clock;
   readonly disk: DiskReads;
   readonly skips: SkipListener;
@@ -96,7 +100,8 @@ export interface ReaderDependencies {
  * The key is absent if that entry is a tombstone, is covered by a newer range tombstone, or has expired.
  *
  * A cursor merges the same sources (`MergingIterator`) and applies the same rules (`DbCursor`). `DbMergedCursor` does
- * so for several prefixes at once, and reads scan indexes instead of tables where it can.
+ * so for several prefixes at once, and reads scan indexes instead of tables where it can. Both seek past the dead keys
+ * that an earlier cursor has stepped over (`DeadSpans`).
  *
  * Invariants:
  * - For any key, a source that is searched earlier holds newer entries than one that is searched later.
@@ -114,6 +119,8 @@ export class Reader {
   readonly #pins: PinList;
   readonly #snapshots: SnapshotList;
   readonly #readNowMs: (key: Uint8Array) => number;
+  readonly #expiresByClock: boolean;
+  readonly #dead: DeadSpans;
   readonly #onL0Seeks: (count: number) => void;
   readonly #onFailure: ReaderDependencies['onFailure'];
   readonly #clock: Clock;
@@ -133,6 +140,8 @@ export class Reader {
     pins,
     snapshots,
     expiry,
+    expiresByClock,
+    dead,
     clock,
     disk,
     skips,
@@ -146,6 +155,8 @@ export class Reader {
     this.#pins = pins;
     this.#snapshots = snapshots;
     this.#readNowMs = readNowOf(expiry, versions.manifest.state.mappedKeys);
+    this.#expiresByClock = expiresByClock;
+    this.#dead = dead;
     this.#onL0Seeks = onL0Seeks;
     this.#onFailure = onFailure;
     this.#clock = clock;
@@ -294,6 +305,7 @@ export class Reader {
       ranges: ranges.isEmpty ? undefined : ranges,
       readNowMs: options.showExpired ? undefined : this.#readNowMs,
       skips: new SkipCounter(this.#skips, options.showExpired ? this.#clock : undefined),
+      dead: options.expiringTablesOnly || options.skipDamage ? undefined : this.#deadContext(options, seq),
       failed,
       pin,
       stepsMax: options.stepsMax,
@@ -331,6 +343,8 @@ export class Reader {
       values: new KeptValues(this.#disk, loader !== undefined, how.fillCache),
       readNowMs: options.showExpired ? undefined : this.#readNowMs,
       skips: new SkipCounter(this.#skips, options.showExpired ? this.#clock : undefined),
+      dead: this.#deadContext(options, seq),
+      expiredToMs: options.expiredToMs?.slice(),
       failed: (error) => this.#failure(error, version),
       pin,
       stepsMax: options.stepsMax,
@@ -338,6 +352,20 @@ export class Reader {
     });
     this.#pins.add(pin, cursor);
     return cursor;
+  }
+
+  #deadContext({ showDeletedAfter, showExpired }: MergedCursorOptions, seq: number): DeadRunContext {
+    return {
+      spans: this.#dead,
+      state: this.#state,
+      versions: this.#versions,
+      seq,
+      hiddenSeq: Math.min(seq, showDeletedAfter ?? seq),
+      rangeSeq: Math.min(seq, this.#ranges.set.newestSeq),
+      generation: this.#versions.current.generation,
+      writes: this.#dead.writes,
+      clock: this.#expiresByClock && !showExpired ? this.#clock : undefined,
+    };
   }
 
   #capture(options: MergedCursorOptions): CapturedState {

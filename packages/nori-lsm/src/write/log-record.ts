@@ -20,6 +20,7 @@ import { keyspaceOf } from '../base/key-codec.js';
 import { KEY_BYTES_MAX, KIND_PUT, KIND_RANGE_TOMBSTONE, KIND_TOMBSTONE, VALUE_BYTES_MAX } from '../base/limits.js';
 import type { RangeTombstone } from '../base/range-tombstones.js';
 import { batchFootprint, type Memtable } from '../memtable/memtable.js';
+import type { DeadSpans } from '../read/dead-spans.js';
 
 const VERSION = 1;
 const HAS_EXPIRY = 0x10;
@@ -177,7 +178,12 @@ export const readLogHeader = (record: Uint8Array): LogRecordHeader => {
  * Inserts the point entries of a record into a memtable that has room.
  * @throws LsmError `LSM_CORRUPT_LOG`
  */
-export const applyLogRecord = (record: Uint8Array, header: LogRecordHeader, memtable: Memtable): void => {
+export const applyLogRecord = (
+  record: Uint8Array,
+  header: LogRecordHeader,
+  memtable: Memtable,
+  dead?: DeadSpans,
+): void => {
   const { entries, deleted } = memtable;
   // Copy the whole record once. The entries point at their keys and values inside it.
   const base = entries.copyIn(record, 0, record.length);
@@ -188,6 +194,7 @@ export const applyLogRecord = (record: Uint8Array, header: LogRecordHeader, memt
       const seq = header.firstSeq + i;
       entries.insertAt(base + keyStart, record, keyStart, keyLength, seq, kind, expiresAtMs, valueLength);
       if (kind === KIND_TOMBSTONE) deleted.add(record, keyStart, keyLength);
+      dead?.written(record, keyStart, keyLength);
     }
     at = end;
   }

@@ -1,19 +1,30 @@
-// Cursors do not keep skipping the same deleted, overwritten or expired entries.
+// Cursors do not keep skipping dead entries that lie between live keys, in runs too short to be recorded as spans.
 import { describe, expect, test } from 'vitest';
 import { AgedDatabase, keyOf, MIB, put, remove, times } from './aged-database.js';
 
 const COUNT = 10_000;
 const PREFIXES = ['a', 'b', 'c'];
-const STEPS = 100;
+const STEPS = 6;
+/** Each prefix has a live key after every 16 messages. */
+const LIVE_EVERY = 48;
 const message = (i) => keyOf(`${PREFIXES[i % 3]}outbox`, i);
 const puts = (from = 0, count = COUNT, more = {}) => times(count, (i) => put(message(from + i), 1, more));
 const deletes = (from = 0, count = COUNT) => times(count, (i) => remove(message(from + i)));
+const liveKeys = (count = COUNT) =>
+  times(Math.ceil(count / LIVE_EVERY), (i) =>
+    PREFIXES.map((prefix) => put(`${keyOf(`${prefix}outbox`, i * LIVE_EVERY)}!`, 1)),
+  ).flat();
 const rangeOf = (prefix) => ({ type: 'deleteRange', prefix: `${prefix}outbox` });
 
-/** Each reader looks for the first live message, and returns the entries that it examined, in steps of `STEPS`. */
+/** Each reader scans the outbox, and returns the entries that it skipped, in steps of `STEPS`. */
 const examined = (cursor) => {
   let entries = 0;
-  for (cursor.first(); cursor.isUnderWay; cursor.resume()) entries += STEPS;
+  // The first move of a merged cursor also counts its seeks.
+  let hasKey = false;
+  for (cursor.first(); cursor.valid || cursor.isUnderWay; cursor.valid ? cursor.next() : cursor.resume()) {
+    hasKey ||= cursor.valid;
+    if (hasKey && !cursor.valid) entries += STEPS;
+  }
   cursor.close();
   return entries;
 };
@@ -27,9 +38,10 @@ const merged = (reverse) => (db) => {
 };
 
 /** So many live keys surround the outbox that its garbage is worth no compaction for its space. */
-const openWithOtherKeys = async (options) => {
+const openWithOtherKeys = async (options, messages = COUNT) => {
   const aged = await AgedDatabase.open({ memtableBytes: 128 * MIB, keyFiles: 'always', ...options });
   await aged.write(times(8 * COUNT, (i) => put(keyOf(`${PREFIXES[i % 3]}${i % 2 ? 'name' : 'user'}`, i), 1)));
+  await aged.write(liveKeys(messages));
   await aged.compact();
   return aged;
 };
@@ -62,7 +74,7 @@ describe.each([
 
 test.each([
   { name: 'tombstones that hide keys in tables', garbage: deletes, before: puts },
-  { name: 'a deleted range in the memtable', garbage: () => [...puts(), ...PREFIXES.map(rangeOf)] },
+  { name: 'a deleted range in the memtable', garbage: () => [...puts(), ...PREFIXES.map(rangeOf), ...liveKeys()] },
   { name: 'expired keys in the memtable', garbage: () => puts(0, COUNT, { ttlMs: 1000 }) },
   { name: 'expired keys in tables', garbage: () => [], before: () => puts(0, COUNT, { ttlMs: 10_000 }) },
 ])('cursors stop skipping $name', async ({ garbage, before }) => {
@@ -73,15 +85,15 @@ test.each([
   await expectCheapAfterPolling(aged, merged(false));
 });
 
-test('cursors stop skipping the old versions of a key', async () => {
+test('cursors stop skipping the old versions of keys', async () => {
   const aged = await AgedDatabase.open({ wal: true });
-  await aged.write(times(COUNT, () => put(message(0), 1)));
+  await aged.write(times(2 * COUNT, (i) => put(message(3 * (i % 2000)), 1)));
   await expectCheapAfterPolling(aged, plain(true));
 });
 
 test('a poll every ten minutes is served too', async () => {
   const aged = await AgedDatabase.open();
-  await aged.write([...puts(), ...deletes()]);
+  await aged.write([...liveKeys(), ...puts(), ...deletes()]);
   for (let i = 0; i < 30; i++) {
     merged(false)(aged.db);
     await aged.clock.advanceAsync(600_000);
@@ -91,7 +103,7 @@ test('a poll every ten minutes is served too', async () => {
 });
 
 test('an outbox that is written and deleted all the time stays cheap to poll', async () => {
-  const aged = await openWithOtherKeys();
+  const aged = await openWithOtherKeys({}, 30_000);
   const { compactionWrittenBytes, tableBytes } = aged.db.stats();
   let most = 0;
   await aged.pass(60, async (second) => {
@@ -132,7 +144,7 @@ test('expired keys that the horizon keeps are reported, and not rewritten in vai
   const { compactions } = aged.db.stats();
   await aged.pass(20, () => merged(false)(aged.db));
   expect(aged.db.stats().compactions).toBe(compactions);
-  expect(reported.reduce((sum, { entries }) => sum + entries, 0) / (20 * COUNT)).toBeCloseTo(1, 1);
+  expect(reported.reduce((sum, { entries }) => sum + entries, 0) / (20 * COUNT)).toBeCloseTo(0.92, 1);
   expect(new TextDecoder().decode(reported[0].key)).toContain('outbox');
   horizonMs = aged.clock.now();
   await aged.pass(20, () => merged(false)(aged.db));
@@ -151,5 +163,5 @@ test.each(['readable', 'unreadable'])('a tombstone stays while an older table ha
   await aged.pass(4, () => merged(false)(aged.db));
   expect(aged.db.stats().compactions).toBe(compactions + 1);
   expect(merged(false)(aged.db) < COUNT / 10).toBe(state === 'readable');
-  for (const prefix of PREFIXES) expect([...aged.db.keysSync({ prefix: `${prefix}outbox` })]).toEqual([]);
+  for (let i = 0; i < 300; i++) expect(aged.db.getSync(message(i))).toBeUndefined();
 });

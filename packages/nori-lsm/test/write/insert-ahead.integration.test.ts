@@ -59,6 +59,26 @@ const openHeld = async () => {
   return { memory, db, held, hold };
 };
 
+test.each(['before', 'during'])(
+  'a scan of deleted keys %s a write to the WAL does not hide that write',
+  async (when) => {
+    const { db, held, hold } = await openHeld();
+    await db.batch(Array.from({ length: 100 }, (_, i) => ({ type: 'delete', key: `key-${100 + i}` })));
+    const keys = (): string[] => [...db.keysSync({ as: 'text' })];
+    if (when === 'before') expect(keys()).toEqual([]);
+    hold(true);
+    const write = db.put('key-150', 'new');
+    await turns(5);
+    expect(db.stats().memtableEntries).toBe(101);
+    if (when === 'during') expect(keys()).toEqual([]);
+    hold(false);
+    held[0]!.resolve();
+    await write;
+    expect(keys()).toEqual(['key-150']);
+    await db.close();
+  },
+);
+
 test('a write is invisible until it is logged, and then visible to all readers', async () => {
   const { db, held, hold } = await openHeld();
   await db.put('key-a', 'old');

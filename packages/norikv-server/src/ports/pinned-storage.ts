@@ -10,8 +10,8 @@ import type { StoredValue } from './stored-value.js';
 export interface PinnedStorage {
   /** @throws NodeError `CORRUPTION` */
   read(group: GroupId, key: Uint8Array): Promise<StoredValue | undefined>;
-  /** The cursor outlives the pin. */
-  scanCursor(groups: readonly GroupId[], range: ScanRange): ScanCursor;
+  /** As `Storage.scanCursor`. The cursor outlives the pin. */
+  scanCursor(groups: readonly GroupId[], range: ScanRange, expiredToMs?: readonly number[]): ScanCursor;
   /** Estimates the table bytes that have been overwritten or deleted since the pin, or expired between these times. */
   retainedBytes(fromMs: number, toMs: number): number;
   /** Whether anything has been written since. */

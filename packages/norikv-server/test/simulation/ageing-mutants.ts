@@ -33,16 +33,6 @@ export const AGEING_MUTANTS: readonly WorldMutant[] = [
     lsm(COMPACTOR, 'take(pickHidden(', 'void (() => pickHidden('),
   ),
   ageing(
-    'no-flush-for-skips',
-    "Polls skip the memtable's tombstones forever.",
-    lsm('compaction/skip-tracker', 'active.skips += SKIPS_PER_SAMPLE;', ''),
-  ),
-  ageing(
-    'no-compaction-for-skips',
-    "Polls skip a table's tombstones forever.",
-    lsm('compaction/skip-tracker', 'table.skips += SKIPS_PER_SAMPLE;', ''),
-  ),
-  ageing(
     'small-tables-stay',
     'Small tables of ascending keys are never merged.',
     lsm(COMPACTOR, 'pickSmall({', 'void ({'),

@@ -9,7 +9,6 @@ const globals = globalThis as { NORI_AGEING_DIVISOR?: number; NORI_EXAMINED?: nu
 
 export const AGEING_PATCHES: readonly Patch[] = [
   patch('core/store/flush-trigger', '>= UNFLUSHED_ENTRIES_MAX', '>= UNFLUSHED_ENTRIES_MAX / NORI_AGEING_DIVISOR'),
-  lsm('compaction/skip-tracker', '>= FLUSH_SKIPS', '>= FLUSH_SKIPS / NORI_AGEING_DIVISOR'),
   lsm('manifest/manifest', 'Math.max(bytesMin', 'Math.max(bytesMin / NORI_AGEING_DIVISOR'),
   lsm(
     'read/merged/merged-cursor',

@@ -6,6 +6,7 @@ import { RangeTombstoneCursor } from '../../base/range-tombstones.js';
 import type { MergedCursor } from '../../base/read-types.js';
 import { MergeKey } from '../../table/merge-key.js';
 import { type CursorContext, SKIP_AFTER } from '../db-cursor.js';
+import { DeadRun, type DeadRunContext } from '../dead-run.js';
 import { DirectorySource } from './directory-source.js';
 import type { KeptValues } from './kept-values.js';
 import { LoserTree } from './loser-tree.js';
@@ -20,6 +21,8 @@ interface MergedCursorContext
   readonly keys: KeyCodec;
   readonly values: KeptValues;
   readonly showDeletedAfter: number | undefined;
+  readonly expiredToMs: readonly number[] | undefined;
+  readonly dead: DeadRunContext;
 }
 
 /**
@@ -169,6 +172,7 @@ export class DbMergedCursor implements MergedCursor {
     this.#context.loader?.clear();
     this.#opener = new SourceOpener(this.#context, start);
     this.#examined = this.#range = undefined;
+    for (const range of this.#context.ranges) range.dead = undefined;
     this.#startMove();
   }
 
@@ -223,7 +227,9 @@ export class DbMergedCursor implements MergedCursor {
       this.#examine(top);
     } while (!(isForward && this.#isLive));
     this.#valid = this.#isLive;
-    if (this.#isLive) this.#context.skips.arrive(this.#expiresAtMs);
+    if (!this.#isLive) return true;
+    this.#context.skips.arrive(this.#expiresAtMs);
+    this.#range!.dead = undefined;
     return true;
   }
 
@@ -250,13 +256,18 @@ export class DbMergedCursor implements MergedCursor {
 
   #examine(top: EntrySource): void {
     const context = this.#context;
-    const { seq } = top;
+    const { seq, range } = top;
     this.#examined = top;
-    if (seq > context.seq) return;
+    if (range.dead !== undefined && this.#range === undefined && this.#skipsDead(range.dead, top)) return;
+    if (seq > context.seq || this.#range !== undefined) top.iterator?.noteUnneeded?.(context.seq);
+    if (seq > context.seq) {
+      range.dead = undefined;
+      return;
+    }
     if (context.skips.examine()) context.skips.listener.skipped(top.key.slice(0), seq, top.expiresAtMs);
     if (this.#range === undefined) {
       this.#key.assign(top.key, top.block !== undefined);
-      this.#range = top.range;
+      this.#range = range;
     } else if (seq <= this.#seq) return;
     this.#seq = seq;
     this.#isLive = false;
@@ -264,14 +275,37 @@ export class DbMergedCursor implements MergedCursor {
     if (this.#isDelete) {
       this.#isLive = context.showDeletedAfter !== undefined && seq > context.showDeletedAfter;
       this.#expiresAtMs = 0;
+      if (!this.#isLive) this.#passDead(range, 0);
       return;
     }
-    if (seq < context.tombstones.newestSeq && this.#isCovered(top)) return;
     const { expiresAtMs } = top;
-    if (expiresAtMs !== 0 && context.readNowMs && !(expiresAtMs > context.readNowMs(this.#key.slice(0)))) return;
-    this.#isLive = true;
-    this.#expiresAtMs = expiresAtMs;
-    context.values.setCurrent(top);
+    if (seq < context.tombstones.newestSeq && this.#isCovered(top)) this.#passDead(range, 0);
+    else if (expiresAtMs !== 0 && this.#isExpired(range, expiresAtMs)) this.#passDead(range, expiresAtMs);
+    else {
+      this.#isLive = true;
+      this.#expiresAtMs = expiresAtMs;
+      context.values.setCurrent(top);
+    }
+  }
+
+  #isExpired({ index }: PrefixRange, expiresAtMs: number): boolean {
+    const { expiredToMs, readNowMs } = this.#context;
+    if (expiredToMs !== undefined && expiresAtMs <= expiredToMs[index]!) return true;
+    return readNowMs !== undefined && !(expiresAtMs > readNowMs(this.#key.slice(0)));
+  }
+
+  #passDead(range: PrefixRange, expiredAtMs: number): void {
+    const { dead, direction, expiredToMs } = this.#context;
+    range.dead ??= new DeadRun(dead, range, direction, expiredToMs?.[range.index] ?? 0);
+    if (!range.dead.pass(this.#seq, expiredAtMs)) range.dead = undefined;
+  }
+
+  /** True if the key is in a known span of dead keys. Each source seeks past the span when it comes to the top. */
+  #skipsDead(dead: DeadRun, top: EntrySource): boolean {
+    this.#key.assign(top.key, true);
+    const bound = dead.arrive(this.#key.flatten(), 0, this.#key.length);
+    if (bound !== undefined) top.skipTo(bound);
+    return bound !== undefined;
   }
 
   /** True if a range tombstone hides the entry. After many of them, a table that has nothing newer skips the range. */

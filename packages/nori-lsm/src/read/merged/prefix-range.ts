@@ -3,6 +3,7 @@ import { invalid } from '../../base/errors.js';
 import type { KeyCodec } from '../../base/key-codec.js';
 import type { KeyRange } from '../../base/key-range.js';
 import type { RangeTombstoneCursor } from '../../base/range-tombstones.js';
+import type { DeadRun } from '../dead-run.js';
 
 /** The stored keys that a merged cursor reads under one of its prefixes. */
 export interface PrefixRange extends KeyRange {
@@ -15,6 +16,7 @@ export interface PrefixRange extends KeyRange {
   /** True if `upper` is merely the end of the prefix. */
   readonly isOpenEnded: boolean;
   tombstones: RangeTombstoneCursor | undefined;
+  dead: DeadRun | undefined;
 }
 
 /**
@@ -33,7 +35,16 @@ export const prefixRanges = (prefixes: readonly Uint8Array[], range: KeyRange, k
     const stored = keys.toStoredRange({ lower: joined(prefix, lower), upper: end });
     const prefixLength = keys.toBound(prefix).length;
     const skip = prefixLength + common;
-    return { lower: stored.lower, upper: stored.upper, index, prefixLength, skip, isOpenEnded, tombstones: undefined };
+    return {
+      lower: stored.lower,
+      upper: stored.upper,
+      index,
+      prefixLength,
+      skip,
+      isOpenEnded,
+      tombstones: undefined,
+      dead: undefined,
+    };
   });
 };
 

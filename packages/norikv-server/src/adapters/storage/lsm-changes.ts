@@ -20,5 +20,5 @@ export const lsmChanges = (lsm: Lsm, storedKey: (group: GroupId, key: Uint8Array
       throw readFailure(error);
     }
   },
-  cursor: (groups, range, seq) => new LsmScanCursor(lsm, groups, range, undefined, seq),
+  cursor: (groups, range, seq) => new LsmScanCursor(lsm, groups, range, { showDeletedAfter: seq }),
 });

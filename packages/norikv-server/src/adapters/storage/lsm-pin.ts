@@ -20,7 +20,7 @@ export const pinLsm = (lsm: Lsm, sizes: ValueMeter): PinnedStorage => {
         throw readFailure(error);
       }
     },
-    scanCursor: (groups, range) => new LsmScanCursor(lsm, groups, range, snapshot),
+    scanCursor: (groups, range, expiredToMs) => new LsmScanCursor(lsm, groups, range, { snapshot, expiredToMs }),
     retainedBytes: (fromMs, toMs) => lsm.retainedBytes(snapshot, fromMs, toMs),
     isOutdated: () => lsm.lastSeq > snapshot.seq,
     close: () => snapshot.close(),

@@ -1,4 +1,4 @@
-import type { Lsm, MergedCursor, Snapshot } from 'nori-lsm';
+import type { Lsm, MergedCursor, MergedCursorOptions } from 'nori-lsm';
 import type { GroupId } from '../../domain/cluster/groups.js';
 import type { ScanRange } from '../../domain/kv/read.js';
 import { NodeError } from '../../domain/node-error.js';
@@ -10,12 +10,14 @@ import { decodeStored, prefixOf, readFailure } from './stored-entry.js';
 /** By group, filled on demand. */
 const PREFIXES: Uint8Array[] = [];
 
+type View = Pick<MergedCursorOptions, 'snapshot' | 'showDeletedAfter' | 'expiredToMs'>;
+
 /** A {@link ScanCursor} on nori-lsm's merged cursor, with one prefix per group. */
 export class LsmScanCursor implements ScanCursor {
   readonly #cursor: MergedCursor;
   #hasStarted = false;
 
-  constructor(lsm: Lsm, groups: readonly GroupId[], range: ScanRange, snapshot?: Snapshot, showDeletedAfter?: number) {
+  constructor(lsm: Lsm, groups: readonly GroupId[], range: ScanRange, view: View) {
     const { lower, upper, lowerExclusive, upperExclusive, reverse } = range;
     const prefixes = groups.map((group) => (PREFIXES[group] ??= prefixOf(group)));
     this.#cursor = lsm.mergedCursor(prefixes, {
@@ -25,10 +27,9 @@ export class LsmScanCursor implements ScanCursor {
       lte: upperExclusive ? undefined : upper,
       reverse,
       showExpired: true,
-      showDeletedAfter,
       stepsMax: CURSOR_STEPS_MAX,
       asyncReads: true,
-      ...(snapshot && { snapshot }),
+      ...view,
     });
   }
 

@@ -442,9 +442,9 @@ export class LsmStorage implements Storage {
     return openGroupCursor(this.#lsm, options?.fillCache ?? true, options?.skipDamage);
   }
 
-  scanCursor(groups: readonly GroupId[], range: ScanRange): ScanCursor {
+  scanCursor(groups: readonly GroupId[], range: ScanRange, expiredToMs?: readonly number[]): ScanCursor {
     for (const group of groups) this.snapshots.assertHasKeys(group);
-    return new LsmScanCursor(this.#lsm, groups, range);
+    return new LsmScanCursor(this.#lsm, groups, range, { expiredToMs });
   }
 
   pin(): PinnedStorage {

@@ -67,7 +67,10 @@ export class LocalScanReader implements LocalKeys {
       index: store.position(group)?.index ?? 0,
       timeMs: store.groupTimeMs(group),
     }));
-    this.cursor = store.storage.scanCursor(active, range);
+    let lockedMs = Number.POSITIVE_INFINITY;
+    for (const { part } of locked?.values() ?? []) lockedMs = Math.min(lockedMs, part.timeMs);
+    const expiredToMs = this.#sources.map(({ timeMs }) => Math.min(timeMs, lockedMs));
+    this.cursor = store.storage.scanCursor(active, range, expiredToMs);
   }
 
   step(): Step {

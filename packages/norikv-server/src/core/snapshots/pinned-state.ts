@@ -96,7 +96,10 @@ export class PinnedState {
         'a pin serves only the groups of its cut',
         groups.every((group) => this.positions.has(group)),
       );
-    const cursor = this.#storage.scanCursor(groups, range);
+    let lockedMs = Number.POSITIVE_INFINITY;
+    for (const sinceMs of this.lockedSinceMs.values()) lockedMs = Math.min(lockedMs, sinceMs);
+    const expiredToMs = groups.map((group) => Math.min(this.positions.get(group)!.timeMs, lockedMs));
+    const cursor = this.#storage.scanCursor(groups, range, expiredToMs);
     try {
       const overrides = this.#overridesIn(range, new Set(groups));
       const remote = joinParts([...((await others) ?? []), partOf(overrides, shape)], range.reverse);

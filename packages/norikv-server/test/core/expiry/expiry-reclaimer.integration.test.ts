@@ -1,6 +1,7 @@
 // An idle store reclaims expired keys by itself, and stays idle when that is not worth it.
 import { MemoryFileSystem } from 'nori-io/memory';
-import { afterEach, expect, test } from 'vitest';
+import { afterEach, expect, test, vi } from 'vitest';
+import { LsmScanCursor } from '../../../src/adapters/storage/lsm-scan-cursor.js';
 import { type Fixture, get, HeldClock, openFixture, put, remove, scanAll, utf8 } from '../fixture.js';
 
 const TTL_MS = 10_000;
@@ -137,10 +138,27 @@ test.each([
   expect(writes.count).toBe(0);
 });
 
-test('expired keys that scans keep skipping are removed', async () => {
+test('a scan steps over expired keys once', async () => {
+  await start();
+  await Promise.all(Array.from({ length: 3000 }, (_, i) => put(fixture.node, `{outbox}${i}`, 'v', { ttlMs: TTL_MS })));
+  await idle(20);
+  const moves = vi.spyOn(LsmScanCursor.prototype, 'advance');
+  for (let poll = 0; poll < 3; poll++) {
+    moves.mockClear();
+    expect(await scanAll(fixture.node, { prefix: utf8('{outbox}') })).toEqual([]);
+  }
+  expect(moves.mock.calls.length).toBeLessThan(5);
+  moves.mockRestore();
+});
+
+test('expired keys that scans keep skipping between live ones are removed', async () => {
   await start();
   await fill('user', 12_000, 100, 0);
-  await fill('outbox', 3000, 1, TTL_MS);
+  const isLive = (i: number): boolean => i % 15 === 0;
+  const keyAt = (i: number): string => `outbox{${Math.floor(i / 150)}}${1000 + i}`;
+  await Promise.all(
+    Array.from({ length: 3000 }, (_, i) => put(fixture.node, keyAt(i), 'v', { ttlMs: isLive(i) ? 0 : TTL_MS })),
+  );
   await fixture.store.storage.flush();
   const storedKeys = (): number => {
     const groups = [...fixture.store.activeGroups()];
@@ -154,7 +172,8 @@ test('expired keys that scans keep skipping are removed', async () => {
   const left = storedKeys();
 
   for (let second = 0; second < 50; second++) {
-    for (let poll = 0; poll < 5; poll++) expect(await scanAll(fixture.node, { prefix: utf8('outbox') })).toEqual([]);
+    for (let poll = 0; poll < 5; poll++)
+      expect(await scanAll(fixture.node, { prefix: utf8('outbox') })).toHaveLength(200);
     await idle(1);
   }
   expect(storedKeys()).toBeLessThan(left);

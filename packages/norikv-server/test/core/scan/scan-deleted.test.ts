@@ -1,11 +1,9 @@
 // Scans over many tombstones in one shard, as a queue workload leaves them.
 import { systemClock } from 'nori-io';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { type Fixture, openFixture, put, remove, scanAll } from '../fixture.js';
+import { type Fixture, openFixture, put, remove, scanAll, utf8 } from '../fixture.js';
 
-const KEYS = 30_000;
-const keyOf = (i: number): string => `{queue}${String(i).padStart(6, '0')}`;
-const [first, last] = [keyOf(0), keyOf(KEYS - 1)];
+const KEYS = 8000;
 
 let fixture: Fixture;
 let turns = 0;
@@ -20,21 +18,22 @@ beforeAll(async () => {
   const monotonic = (): number => systemClock.monotonic() + ++looks / 10;
   // Keep everything in the memtable: compaction would remove the tombstones.
   fixture = await openFixture({ clock: { ...systemClock, nextTurn, monotonic }, memtableBytes: 64 * 1024 * 1024 });
-  const { node } = fixture;
-  const all = Array.from({ length: KEYS }, (_, i) => i);
-  await Promise.all(all.map((i) => put(node, keyOf(i), 'x')));
-  await Promise.all(all.slice(1, -1).map((i) => remove(node, keyOf(i))));
 });
 afterAll(() => fixture.store.close({ flush: false }));
 
-test.each([false, true])('a scan over deleted keys yields to the event loop; reverse: %s', async (reverse) => {
-  const ends = [
-    [first, 'x'],
-    [last, 'x'],
-  ];
-  for (const limit of [1, 10]) {
+const CASES = [false, true].flatMap((reverse) => [1, 10].map((limit) => ({ reverse, limit })));
+
+test.each(CASES)('only the first scan over deleted keys yields to the event loop: %o', async (options) => {
+  const { node } = fixture;
+  const prefix = `{queue}${options.reverse}${options.limit}:`;
+  const keys = Array.from({ length: KEYS }, (_, i) => prefix + String(i).padStart(6, '0'));
+  await Promise.all(keys.map((key) => put(node, key, 'x')));
+  await Promise.all(keys.slice(1, -1).map((key) => remove(node, key)));
+  const ends = [keys[0], keys.at(-1)].map((key) => [key, 'x']);
+  if (options.reverse) ends.reverse();
+  for (const isFirst of [true, false]) {
     turns = 0;
-    expect(await scanAll(fixture.node, { reverse, limit })).toEqual(reverse ? [...ends].reverse() : ends);
-    expect(turns).toBeGreaterThan(0);
+    expect(await scanAll(node, { ...options, prefix: utf8(prefix) })).toEqual(ends);
+    expect(turns > 0).toBe(isFirst);
   }
 });

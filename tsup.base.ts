@@ -7,6 +7,8 @@ import { defineConfig, type Options } from 'tsup';
 // @ts-expect-error a script without declarations
 import { writeCommonJs } from './scripts/build/commonjs.mjs';
 // @ts-expect-error a script without declarations
+import { BUILT_IN, httpWithoutFetch, writeNotices } from './scripts/build/dependencies.mjs';
+// @ts-expect-error a script without declarations
 import { embedLz4 } from './scripts/build/embed-lz4.mjs';
 
 type Entries = Readonly<Record<string, string>>;
@@ -27,10 +29,19 @@ const PATHS = {
  * @param ownTypes emits separate declarations for ES modules and CommonJS. Only for packages that export types of a
  * dependency that does so. Elsewhere a class is one type, and can be passed between the two module systems.
  * @param inlined modules of other packages that are built into this one, with the paths of their sources
+ * @param buildsIn whether the dependencies of {@link BUILT_IN} are built into this package
+ * @param plugins for esbuild
  */
 export const library = (
   entries: Entries,
-  { programs = {} as Entries, threads = {} as Entries, ownTypes = false, inlined = {} as Entries } = {},
+  {
+    programs = {} as Entries,
+    threads = {} as Entries,
+    ownTypes = false,
+    inlined = {} as Entries,
+    buildsIn = false,
+    plugins = [] as NonNullable<Options['esbuildPlugins']>,
+  } = {},
 ) => {
   const common: Options = {
     platform: 'node',
@@ -54,8 +65,10 @@ export const library = (
       // Rollup only removes dead code here, and takes two thirds of a build without declarations.
       treeshake: NORI_DECLARATIONS !== '0',
       splitting: true,
-      noExternal: Object.keys({ ...PATHS, ...inlined }),
-      esbuildPlugins: [embedLz4],
+      noExternal: [...Object.keys({ ...PATHS, ...inlined }), ...(buildsIn ? BUILT_IN : [])],
+      // Otherwise tsup would resolve node:http before the plugin.
+      removeNodeProtocol: !buildsIn,
+      esbuildPlugins: [embedLz4, ...(buildsIn ? [httpWithoutFetch] : []), ...plugins],
       esbuildOptions: (options) => {
         options.alias = inlined;
         // Development dependencies that the sources import are bundled. Only their ES modules allow tree shaking.
@@ -63,6 +76,7 @@ export const library = (
         options.conditions = ['module'];
       },
       onSuccess: async () => {
+        if (buildsIn) writeNotices(DIST);
         await writeCommonJs(DIST, names, { sourcemap: true, threads: Object.keys(threads) });
         if (NORI_DECLARATIONS !== '0') await shareDeclarations();
       },

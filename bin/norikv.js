@@ -5,7 +5,7 @@ const { existsSync, statSync } = require('node:fs');
 const { join } = require('node:path');
 
 // In a checkout, `npm run build` refreshes the server's build and `npm start` the bundle. The latest one runs.
-const places = ['../packages/norikv-server/dist/launch.js', '../dist/norikv.js'];
+const places = ['../packages/norikv-server/dist/launch.cjs', '../dist/launch.cjs'];
 const builtAtMs = (place) => statSync(join(__dirname, place)).mtimeMs;
 const [entry] = places
   .filter((place) => existsSync(join(__dirname, place)))
@@ -17,6 +17,4 @@ if (entry === undefined) {
   );
   process.exit(1);
 }
-// Node.js 21 and 22 before 22.12 cannot require an ES module.
-if (process.features.require_module) require(entry);
-else import(entry);
+require(entry);

@@ -5,12 +5,14 @@ export default library(
   {
     programs: {
       cli: 'src/cli/main.ts',
-      launch: 'src/cli/launch.ts',
       'lock-watchdog': 'src/cli/lock/watchdog-main.ts',
       'bench-generator': 'src/cli/bench/generator-main.ts',
     },
     threads: { 'test-node': 'src/testing/node-thread.ts', 'test-certificates': 'src/testing/certificates-thread.ts' },
+    buildsIn: true,
     inlined: {
+      // The built protocol would load its dependencies file by file.
+      'norikv-protocol': '../norikv-protocol/src/index.ts',
       // The built nori-observe has its own copy of opentelemetry-js. The server uses the packages that it depends on.
       'nori-observe/otlp': '../nori-observe/src/otlp.ts',
       // A private package. The test cluster uses its port allocator.

@@ -13,7 +13,7 @@ const log = openSync(LOG, 'w');
 const turbo = ['node_modules/turbo/bin/turbo', 'run', 'build', '--output-logs=errors-only', '--ui=stream'];
 if (spawnSync(process.execPath, turbo, { env, stdio: ['inherit', log, log] }).status === 0) {
   // bin/norikv.js runs the latest build, which may have come from the cache.
-  utimesSync('packages/norikv-server/dist/launch.js', new Date(), new Date());
+  utimesSync('packages/norikv-server/dist/launch.cjs', new Date(), new Date());
 } else {
   console.error(`${readFileSync(LOG, 'utf8')}norikv: the build failed, see above.`);
   process.exitCode = 1;

@@ -73,37 +73,59 @@ function hashOfSources() {
   return hash.digest('hex');
 }
 
+/** @type {import('esbuild').Plugin} */
+const builtClient = {
+  name: 'built client',
+  setup: ({ onResolve }) => onResolve({ filter: /^norikv-client$/ }, () => ({ path: './index.js', external: true })),
+};
+
 /** Builds what a node needs. The tools are imported late, so that an unchanged clone starts without loading them. */
 export async function bundleRuntime(entries, { outdir = dist, hasChecks = false } = {}) {
   const { build } = await import('esbuild');
   const { embedLz4 } = await import('./embed-lz4.mjs');
+  const { BUILT_IN, connectWithoutFetch, httpWithoutFetch, writeNotices } = await import('./dependencies.mjs');
+  const { buildLauncher } = await import('./launcher.mjs');
   const { buildDashboard } = await import('../../packages/norikv-server/dashboard/build.mjs');
   const programs = {
     cli: 'norikv-server/src/cli/main.ts',
-    norikv: 'norikv-server/src/cli/launch.ts',
     'lock-watchdog': 'norikv-server/src/cli/lock/watchdog-main.ts',
     'bench-generator': 'norikv-server/src/cli/bench/generator-main.ts',
     'nori-lsm': 'nori-lsm/src/cli/main.ts',
   };
   const manifest = readJson(join(root, 'package.json'));
-  await build({
-    entryPoints: Object.fromEntries([
-      ...entries.map(({ file, source }) => [file, source]),
-      ...Object.entries({ ...programs, ...THREADS }).map(([file, source]) => [file, join(packages, source)]),
-    ]),
-    outdir,
-    format: 'esm',
-    platform: 'node',
-    target: 'node20',
-    bundle: true,
-    splitting: true,
-    treeShaking: true,
-    define: { 'globalThis.NORI_CHECKS': String(hasChecks) },
-    plugins: [embedLz4],
-    chunkNames: 'chunk-[hash]',
-    tsconfig: join(root, 'tsconfig.json'),
-    external: Object.keys(manifest.dependencies),
-  });
+  /** @type {(sources: [file: string, source: string][], plugin: import('esbuild').Plugin) => Promise<unknown>} */
+  const buildTogether = (sources, plugin) =>
+    build({
+      entryPoints: Object.fromEntries(sources),
+      outdir,
+      format: 'esm',
+      platform: 'node',
+      target: 'node20',
+      bundle: true,
+      splitting: true,
+      treeShaking: true,
+      // Only the ES modules of the dependencies allow tree shaking.
+      mainFields: ['module', 'main'],
+      conditions: ['module'],
+      define: { 'globalThis.NORI_CHECKS': String(hasChecks) },
+      plugins: [embedLz4, httpWithoutFetch, plugin],
+      chunkNames: 'chunk-[hash]',
+      tsconfig: join(root, 'tsconfig.json'),
+      external: Object.keys(manifest.dependencies).filter((name) => !BUILT_IN.includes(name)),
+    });
+  const sources = [
+    ...entries.map(({ file, source }) => [file, source]),
+    ...Object.entries({ ...programs, ...THREADS }).map(([file, source]) => [file, join(packages, source)]),
+  ];
+  // The client is built alone. The code that it has in common with the server would be split into dozens of files.
+  const isClient = ([, source]) => source.startsWith(join(packages, 'norikv-client'));
+  await buildTogether(sources.filter(isClient), connectWithoutFetch);
+  await buildTogether(
+    sources.filter((each) => !isClient(each)),
+    builtClient,
+  );
+  await buildLauncher(outdir, { hasChecks });
+  writeNotices(outdir);
   await buildDashboard(outdir);
   for (const name of PROTOCOL_FILES)
     cpSync(join(packages, 'norikv-protocol', name), join(outdir, name), { recursive: true });
@@ -197,5 +219,5 @@ if (import.meta.url === pathToFileURL(process.argv[1]).href) {
     writeFileSync(marker, `${sources} complete`);
   }
   // bin/norikv.js runs the latest build.
-  utimesSync(join(dist, 'norikv.js'), new Date(), new Date());
+  utimesSync(join(dist, 'launch.cjs'), new Date(), new Date());
 }

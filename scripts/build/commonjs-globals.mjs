@@ -1,6 +1,5 @@
 // Replacements for globals that CommonJS environments such as jest with jsdom lack, taken from Node's own modules. The
 // build injects those that a module uses.
-import { pathToFileURL } from 'node:url';
 import { deserialize, serialize } from 'node:v8';
 
 export { webcrypto as crypto } from 'node:crypto';
@@ -9,6 +8,3 @@ export { clearImmediate, setImmediate } from 'node:timers';
 export { TextDecoder, TextEncoder } from 'node:util';
 
 export const structuredClone = (value) => deserialize(serialize(value));
-
-/** For `import.meta.url`. */
-export const moduleUrl = /* @__PURE__ */ (() => pathToFileURL(__filename).href)();

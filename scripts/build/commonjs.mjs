@@ -1,10 +1,10 @@
 // The last step of every build: CommonJS copies of the modules, for tools that cannot load ES modules, such as jest.
-import { copyFileSync, readFileSync } from 'node:fs';
+import { appendFileSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { build } from 'esbuild';
 
-const GLOBALS = fileURLToPath(new URL('commonjs-globals.mjs', import.meta.url));
+const GLOBALS = ['globals', 'url'].map((name) => fileURLToPath(new URL(`commonjs-${name}.mjs`, import.meta.url)));
 /** An `import()` that may name a URL or an ESM-only package, which `require` cannot load. */
 const FOREIGN_IMPORT = /\bimport\((?!\s*['"](\.\/|node:|https?['"]))/;
 /** The OTLP transport calls `import('http')`, so the copies contain a converted one, with its own dependencies. */
@@ -36,7 +36,7 @@ export async function writeCommonJs(dist, entries, { sourcemap, threads = [] }) 
       supported: { 'dynamic-import': FOREIGN_IMPORT.test(readFileSync(join(dist, file), 'utf8')) },
       // Never called. Node requires the ES module, so file-tracing tools must see it as a dependency.
       footer: { js: entries.includes(file.slice(0, -3)) ? `void (() => require.resolve('./${file}'));` : '' },
-      inject: [GLOBALS],
+      inject: GLOBALS,
       define: { 'import.meta.url': 'moduleUrl' },
       plugins: [
         {
@@ -56,5 +56,5 @@ export async function writeCommonJs(dist, entries, { sourcemap, threads = [] }) 
       ],
     });
   }
-  if (hasInlined) copyFileSync(INLINED_LICENSES, join(dist, 'THIRD-PARTY-NOTICES.txt'));
+  if (hasInlined) appendFileSync(join(dist, 'THIRD-PARTY-NOTICES.txt'), `\n${readFileSync(INLINED_LICENSES)}`);
 }

@@ -10,6 +10,8 @@ import { entriesOfBundle } from '../../scripts/build/bundle.mjs';
 // @ts-expect-error a script without declarations
 import { writeCommonJs } from '../../scripts/build/commonjs.mjs';
 // @ts-expect-error a script without declarations
+import { BUILT_IN } from '../../scripts/build/dependencies.mjs';
+// @ts-expect-error a script without declarations
 import { outdatedFiles } from '../../scripts/release/version.mjs';
 import { filesBelow, type Manifest, readText, root, workspacePackages } from '../support/workspace.js';
 
@@ -53,6 +55,11 @@ test('it depends on what the packages need of others, in the same versions', () 
   );
   expect(manifest.dependencies).toEqual(Object.fromEntries(needed));
   for (const [name, version] of needed) expect(manifest.dependencies?.[name], name).toBe(version);
+});
+
+test('the notices name each package that is built in', () => {
+  const words = readText('scripts/build/THIRD-PARTY-NOTICES.txt').split(/\s/);
+  expect(words).toEqual(expect.arrayContaining([...BUILT_IN, 'commander']));
 });
 
 test('all packages have one version, and say in their changelogs what it brings', () => {

@@ -82,7 +82,7 @@ describe.skipIf(isSkipped)('npm start', () => {
 
   test('picks up changed source whatever its date, and prefers it to an earlier workspace build', async () => {
     mkdirSync(join(clone, 'packages/norikv-server/dist'));
-    writeFileSync(join(clone, 'packages/norikv-server/dist/launch.js'), "console.log('workspace build');");
+    writeFileSync(join(clone, 'packages/norikv-server/dist/launch.cjs'), "console.log('workspace build');");
     expect(await node('bin/norikv.js')).toBe('workspace build\n');
     const main = join(clone, 'packages/norikv-server/src/cli/main.ts');
     writeFileSync(main, `console.log('changed source');\n${readFileSync(main, 'utf8')}`);

@@ -4,11 +4,9 @@
 const { existsSync } = require('node:fs');
 const { join } = require('node:path');
 
-const entry = '../dist/launch.js';
+const entry = '../dist/launch.cjs';
 if (!existsSync(join(__dirname, entry))) {
   process.stderr.write('norikv is not built yet: run `npm run build` in the repository first.\n');
   process.exit(1);
 }
-// Node.js 21 and 22 before 22.12 cannot require an ES module.
-if (process.features.require_module) require(entry);
-else import(entry);
+require(entry);

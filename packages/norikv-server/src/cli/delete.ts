@@ -1,6 +1,7 @@
 // norikv delete KEY, and norikv delete --prefix TEXT
 
 import { Command } from 'commander';
+import { systemClock } from 'nori-io';
 import type { NoriClient, NoriError } from 'norikv-client';
 import { bytesField } from '../adapters/http/bytes-field.js';
 import { formatVersion } from '../adapters/http/version-text.js';
@@ -98,7 +99,6 @@ const deleteKeys = async (session: SessionOptions, prefix: string): Promise<void
 };
 
 const deleteAll = async (client: NoriClient, prefix: string, progress: { deleted: number }): Promise<void> => {
-  const { systemClock } = await import('nori-io');
   /** Resolves to whether it has finished. After progress it does not throw, which renews the retries. */
   const attempt = async (): Promise<boolean> => {
     try {

@@ -2,12 +2,15 @@
 // re-executes itself with them, keeping its PID. Where that is not possible, the caller must pass the options, as
 // scripts/start.sh, the systemd unit and the container image do.
 //
-// bin/norikv.js loads this module with `require`, so it must have no top-level await.
+// This module is built as CommonJS (scripts/build/launcher.mjs), so it must have no top-level await.
 
+import { createRequire } from 'node:module';
 import { hasMemoryOptions, memoryEnvironment, memoryOptions } from '../adapters/process/memory-options.js';
 import { nodePoolVariables, startThreadPool } from '../adapters/process/thread-pool.js';
 import { machineMemory } from '../config/machine-memory.js';
+import { enableCompileCache } from './compile-cache.js';
 import { isHangupIgnored } from './hangup.js';
+import { namesKeyCommand } from './peek-command.js';
 import { asksForWorkers, mayNeedDescriptor } from './peek-settings.js';
 
 /** Available from Node.js 22.15. */
@@ -44,5 +47,7 @@ if (process.argv[2] === 'start' || process.argv[2] === 'cluster') {
   reexecWithMemoryOptions();
 }
 if (process.argv[2] === 'start') startThreadPool(asksForWorkers(process.argv, process.env));
-// The computed URL keeps bundlers from inlining the CLI, so that it is loaded only after the re-execution.
-void import(new URL('cli.js', import.meta.url).href);
+enableCompileCache();
+// Bundlers inline neither program, so that it is loaded only after the re-execution.
+if (namesKeyCommand(process.argv.slice(2))) createRequire(import.meta.url)('./keys.cjs');
+else void import(new URL('cli.js', import.meta.url).href);

@@ -1,6 +1,7 @@
 // norikv put KEY VALUE
 
 import { Command } from 'commander';
+import { LIMITS } from 'norikv-protocol';
 import { formatVersion } from '../adapters/http/version-text.js';
 import { readBounded } from '../adapters/process/bounded-input.js';
 import { parseDurationMs, parseVersion, takeText } from './arguments.js';
@@ -56,7 +57,6 @@ export const putCommand = (): Command =>
     });
 
 const readStdin = async (): Promise<Uint8Array> => {
-  const { LIMITS } = await import('norikv-protocol');
   const value = await readBounded(process.stdin, LIMITS.valueBytesMax);
   if (value !== undefined) return value;
   throw new CommandFailure('INVALID_ARGUMENT', `The value exceeds the limit of ${LIMITS.valueBytesMax} bytes.`);

@@ -1,6 +1,7 @@
 // The zod schema, generated from `SETTINGS`. It accepts both YAML values and strings, so one schema validates files,
 // environment variables and flags.
-import { z } from 'zod';
+// A namespace import lets the build drop the rest of zod.
+import * as z from 'zod';
 import { formatAddress, parseAddress } from './address.js';
 import { commandLine, commandWords, keyCommandProblem, keyPathProblem } from './key-source.js';
 import { parseMemorySize } from './memory-size.js';

@@ -14,7 +14,7 @@ Object.defineProperty(globalThis, 'NORI_VIOLATION', {
     process.exit(70);
   },
 });
-await import('./norikv.js');
+await import('./launch.cjs');
 `;
 
 /** Returns its command, which lasts until the end of the test. */

@@ -1,0 +1,54 @@
+// The third-party packages that are built into the client and the server. Together they have over 300 files, and
+// loading those took most of each start. They remain `dependencies`, for their types and for audits.
+import { readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+
+/** @type {(path: string) => string} */
+const local = (path) => fileURLToPath(new URL(path, import.meta.url));
+
+/** Each needs its license in THIRD-PARTY-NOTICES.txt. */
+export const BUILT_IN = [
+  '@bufbuild/protobuf',
+  '@connectrpc/connect',
+  '@connectrpc/connect-node',
+  '@msgpack/msgpack',
+  'hash-wasm',
+  'zod',
+];
+
+/** @type {(dist: string) => void} */
+export const writeNotices = (dist) =>
+  writeFileSync(join(dist, 'THIRD-PARTY-NOTICES.txt'), readFileSync(local('THIRD-PARTY-NOTICES.txt')));
+
+/**
+ * Loads node:http as `require` would. An `import` reads all its exports, and from Node.js 22 on, `WebSocket` loads the
+ * whole implementation of `fetch`.
+ * @type {import('esbuild').Plugin}
+ */
+export const httpWithoutFetch = {
+  name: 'node:http without fetch',
+  setup({ onResolve, onLoad }) {
+    onResolve({ filter: /^(node:)?http$/ }, ({ kind }) =>
+      kind === 'import-statement' ? { path: 'http', namespace: 'builtin', sideEffects: false } : undefined,
+    );
+    onLoad({ filter: /./, namespace: 'builtin' }, () => ({
+      contents: "module.exports = require('./builtin-module.ts').builtinModule('node:http');",
+      resolveDir: local('../../packages/nori-io/src'),
+    }));
+  },
+};
+
+/**
+ * Gives Connect the client's `Headers`, because the global class also loads the implementation of `fetch`.
+ * @type {import('esbuild').Plugin}
+ */
+export const connectWithoutFetch = {
+  name: 'Connect without fetch',
+  setup({ onLoad }) {
+    const headers = JSON.stringify(local('../../packages/norikv-client/src/transport/call-headers.ts'));
+    onLoad({ filter: /@connectrpc[\\/].*\.js$/ }, ({ path }) => ({
+      contents: `${readFileSync(path, 'utf8')}\nimport { CallHeaders as Headers } from ${headers};`,
+    }));
+  },
+};

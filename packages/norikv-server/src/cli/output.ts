@@ -5,6 +5,7 @@
 import { once } from 'node:events';
 import { fchmodSync, fstatSync, writeSync } from 'node:fs';
 import { bytesField } from '../adapters/http/bytes-field.js';
+import { EntryWriter } from '../adapters/http/entry-writer.js';
 import { displayKey, displayLine, displayLines, escapeCharacter, escapeControls } from '../domain/display-text.js';
 import { shellWord } from './shell-syntax.js';
 
@@ -57,6 +58,9 @@ export const writeOut = async (data: string | Uint8Array): Promise<void> => {
   else if (fstatSync(STDOUT).isFile()) return writeFile(data);
   if (!stdout.write(data)) await once(stdout, 'drain');
 };
+
+/** Like {@link writeOut} for a string, but the text is in UTF-8 already. */
+export const writeText = (text: Buffer): Promise<void> => writeOut(process.stdout.isTTY ? text.toString() : text);
 
 /** For a command that prints secrets or data: a shell creates the file of a redirection readable by everyone. */
 export const restrictOutput = (): void => {
@@ -131,9 +135,6 @@ export const formatTable = (cells: readonly (readonly string[])[]): string => {
 /** Formats a key that the user has given as a table cell. */
 export const keyCell = (key: string): string => (process.stdout.isTTY ? displayKey(Buffer.from(key)) : key);
 
-const TAB = Buffer.from('\t');
-const NEWLINE = Buffer.from('\n');
-
 /** One line of plain output: a word, a key, and optionally a value and its expiry, separated by tabs. */
 export type KeyLine = readonly [
   word: string,
@@ -145,15 +146,18 @@ export type KeyLine = readonly [
 /** Writes lines whose keys and values are quoted on a terminal, and unchanged otherwise. */
 export const writeKeyLines = (lines: readonly KeyLine[]): Promise<void> => {
   const { isTTY } = process.stdout;
-  const parts = lines.flatMap(([word, key, value, expiry]) => [
-    Buffer.from(`${word}\t`),
-    isTTY ? Buffer.from(displayKey(key)) : key,
-    ...(value === undefined ? [] : [TAB, Buffer.from(isTTY ? displayLine(Buffer.from(value)) : value)]),
-    ...(expiry === undefined ? [] : [TAB, Buffer.from(expiry)]),
-    NEWLINE,
-  ]);
-  const bytes = Buffer.concat(parts);
-  return writeOut(isTTY ? bytes.toString() : bytes);
+  const out = new EntryWriter();
+  for (const [word, key, value, expiry] of lines) {
+    out.ascii(word).ascii('\t');
+    out.bytes(isTTY ? Buffer.from(displayKey(key)) : key);
+    if (value !== undefined) {
+      const bytes = typeof value === 'string' ? Buffer.from(value) : value;
+      out.ascii('\t').bytes(isTTY ? Buffer.from(displayLine(bytes)) : bytes);
+    }
+    if (expiry !== undefined) out.ascii('\t').text(expiry);
+    out.ascii('\n');
+  }
+  return writeText(out.take());
 };
 
 const CELL_LENGTH_MAX = 60;

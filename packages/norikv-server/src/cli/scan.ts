@@ -3,14 +3,14 @@
 import { constants } from 'node:os';
 import { Command } from 'commander';
 import type { NoriClient, ScanOptions } from 'norikv-client';
-import { bytesField, expiryField } from '../adapters/http/bytes-field.js';
+import { EntryWriter } from '../adapters/http/entry-writer.js';
 import { formatVersion } from '../adapters/http/version-text.js';
 import { displayKey, displayLine } from '../domain/display-text.js';
 import type { ScanEntry } from '../domain/kv/read.js';
 import { parseInteger, takePrefix, takeText } from './arguments.js';
 import { usageFailure } from './failure.js';
 import { addFreshness, type FreshnessFlags, parseFreshness } from './freshness.js';
-import { bytesCell, exitEarly, formatTable, type OutputFormat, writeOut, writeResult } from './output.js';
+import { bytesCell, exitEarly, formatTable, type OutputFormat, writeOut, writeResult, writeText } from './output.js';
 import { sessionOptions, withClient, withSnapshotClient } from './session.js';
 import { refuseWildcard } from './wildcards.js';
 
@@ -25,7 +25,7 @@ interface ScanFlags extends FreshnessFlags {
   readonly snapshot?: boolean;
 }
 
-const PLAIN_CHUNK_BYTES = 64 * 1024;
+const CHUNK_BYTES = 64 * 1024;
 
 export const scanCommand = (): Command =>
   addFreshness(new Command('scan'))
@@ -111,25 +111,26 @@ interface Line {
   readonly value?: Uint8Array;
 }
 
-const writePlain = async (entries: AsyncIterable<Line>): Promise<void> => {
-  const parts: Uint8Array[] = [];
-  let bytes = 0;
-  const tab = Buffer.from('\t');
-  const newline = Buffer.from('\n');
+/** Writes the entries in chunks, each as `append` formats it. */
+const writeAll = async <T>(entries: AsyncIterable<T>, append: (out: EntryWriter, entry: T) => void): Promise<void> => {
+  const out = new EntryWriter();
   try {
-    for await (const { key, value } of entries) {
-      if (value === undefined) parts.push(key, newline);
-      else parts.push(key, tab, value, newline);
-      bytes += key.length + (value?.length ?? 0) + 2;
-      if (bytes < PLAIN_CHUNK_BYTES) continue;
-      bytes = 0;
-      await writeOut(Buffer.concat(parts.splice(0)));
+    for await (const entry of entries) {
+      append(out, entry);
+      if (out.length >= CHUNK_BYTES) await writeText(out.take());
     }
   } finally {
     // The error of a scan names its last key, so that key must have been printed.
-    await writeOut(Buffer.concat(parts));
+    await writeText(out.take());
   }
 };
+
+const writePlain = (entries: AsyncIterable<Line>): Promise<void> =>
+  writeAll(entries, (out, { key, value }) => {
+    out.bytes(key);
+    if (value !== undefined) out.ascii('\t').bytes(value);
+    out.ascii('\n');
+  });
 
 /** For a terminal: one line per entry, whatever its bytes. */
 const writeQuoted = async (entries: AsyncIterable<Line>): Promise<void> => {
@@ -140,15 +141,13 @@ const writeQuoted = async (entries: AsyncIterable<Line>): Promise<void> => {
 
 /** Streams one JSON array, with one entry per line. */
 const writeArray = async (entries: AsyncIterable<ScanEntry>, keysOnly: boolean): Promise<void> => {
-  let opening = '[\n';
-  for await (const { key, value, version, expiresAtMs } of entries) {
-    const valueField = keysOnly ? {} : bytesField('value', value);
-    await writeOut(
-      `${opening}${JSON.stringify({ ...bytesField('key', key), ...valueField, version, ...expiryField(expiresAtMs) })}`,
-    );
-    opening = ',\n';
-  }
-  await writeOut(opening === '[\n' ? '[]\n' : '\n]\n');
+  let isEmpty = true;
+  await writeAll(entries, (out, entry) => {
+    out.ascii(isEmpty ? '[\n{' : ',\n{');
+    out.fields(entry, !keysOnly).ascii('}');
+    isEmpty = false;
+  });
+  await writeOut(isEmpty ? '[]\n' : '\n]\n');
 };
 
 const writeTable = async (entries: AsyncIterable<ScanEntry>, keysOnly: boolean): Promise<void> => {

@@ -2,11 +2,12 @@
 
 import { Command } from 'commander';
 import type { ChangeOrExpiry, WatchBatch } from 'norikv-client';
-import { batchJson } from '../adapters/http/result-json.js';
+import { EntryWriter } from '../adapters/http/entry-writer.js';
+import { writeBatchJson } from '../adapters/http/result-json.js';
 import { parsePath, takeText } from './arguments.js';
 import { openCursorFile } from './cursor-file.js';
 import { CommandFailure, EXIT, usageFailure } from './failure.js';
-import { expiryText, flushOut, type KeyLine, writeError, writeJson, writeKeyLines, writeOut } from './output.js';
+import { expiryText, flushOut, type KeyLine, writeError, writeKeyLines, writeOut, writeText } from './output.js';
 import { sessionOptions, withClient } from './session.js';
 import { StopSignal } from './stop-signal.js';
 
@@ -55,7 +56,7 @@ export const watchCommand = (): Command =>
       }
       const isJson = session.output === 'json';
       const isContinued = flags.cursor !== undefined || file !== undefined;
-      const write = isJson ? (batch: Batch) => writeJson(batchJson(batch)) : plainWriter(expiries, isContinued);
+      const write = isJson ? writeJsonLine : plainWriter(expiries, isContinued);
       let cursor = flags.cursor?.trim() || file?.cursor || undefined;
       const reportCursor = (): void => {
         if (!isJson && file === undefined && cursor !== undefined) writeError(`To resume, add --cursor ${cursor}`);
@@ -98,6 +99,9 @@ const stopSignal = (beforeExit: () => void): AbortSignal => {
   });
   return controller.signal;
 };
+
+const writeJsonLine = (batch: Batch): Promise<void> =>
+  writeText(writeBatchJson(new EntryWriter(), batch).ascii('\n').take());
 
 const toLine = ({ kind, key, value, expiresAtMs }: ChangeOrExpiry, showsExpiry: boolean): KeyLine => {
   if (kind === 'touch' || kind === 'expire') return [kind, key, expiryText(expiresAtMs)];

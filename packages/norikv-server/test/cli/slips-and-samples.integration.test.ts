@@ -10,6 +10,7 @@ const printed = vi.hoisted(() => []);
 vi.mock('../../src/cli/output.js', async (original) => ({
   ...(await original()),
   writeOut: async (text) => void printed.push(text),
+  writeText: async (text) => void printed.push(text),
   writeError: (line) => void printed.push(`${line}\n`),
   writeResult: async (_, { plain }) => void printed.push(plain),
 }));

@@ -8,6 +8,7 @@ import type { Version } from '../../domain/kv/version.js';
 import type { Change } from '../../domain/watch/change.js';
 import type { ChangeBatch } from '../../ports/change-feed.js';
 import { bytesField, expiryField } from './bytes-field.js';
+import { type EntryWriter, lastFields } from './entry-writer.js';
 import { formatVersion } from './version-text.js';
 
 type Increment = Extract<TxnWrite, { kind: 'increment' }>;
@@ -90,18 +91,16 @@ export const rejectedJson = (txn: Txn, rejection: Rejection) => {
   };
 };
 
-export const batchJson = ({ changes, cursor, resume, synced, reset, unreachableGroups, whole }: Batch): object => ({
-  changes: changes.map(({ kind, key, value, version, expiresAtMs }) => ({
-    kind,
-    ...bytesField('key', key),
-    ...(kind === 'put' && bytesField('value', value!)),
-    version,
-    ...expiryField(expiresAtMs),
-  })),
-  cursor: cursor || undefined,
-  resume,
-  synced,
-  reset,
-  unreachableGroups,
-  whole: whole || undefined,
-});
+/** Appends a batch to `out`, as one line without its end. */
+export const writeBatchJson = (out: EntryWriter, batch: Batch): EntryWriter => {
+  const { changes, cursor, resume, synced, reset, unreachableGroups, whole } = batch;
+  out.ascii('{"changes":[');
+  let opening = '{"kind":"';
+  for (const change of changes) {
+    out.ascii(opening).ascii(change.kind).ascii('",');
+    out.fields(change, change.kind === 'put').ascii('}');
+    opening = ',{"kind":"';
+  }
+  const state = { cursor: cursor || undefined, resume, synced, reset, unreachableGroups, whole: whole || undefined };
+  return out.ascii(']').text(lastFields(state));
+};

@@ -17,6 +17,7 @@ import { NodeError } from '../../domain/node-error.js';
 import type { ScanPage, ScanQuery } from '../../ports/kv.js';
 import type { SingleOperations } from '../requests/single-operation.js';
 import { bytesField } from './bytes-field.js';
+import { EntryWriter, lastFields } from './entry-writer.js';
 import { encodeKey, encodeLine } from './key-path.js';
 import { freshnessOf } from './operation-parameters.js';
 import { bytesParameter, choiceParameter, countParameter, parseQuery } from './query.js';
@@ -50,17 +51,13 @@ const nextPage = (search: string, after: Uint8Array): string => {
 
 /** Encodes a page as JSON, with one entry per line. */
 const toJson = ({ entries }: ScanPage, keysOnly: boolean, more: object): Buffer => {
-  const lines = entries.map(({ key, value, version, expiresAtMs }) =>
-    JSON.stringify({
-      ...bytesField('key', key),
-      ...(keysOnly ? {} : bytesField('value', value)),
-      version,
-      expiresAtMs: expiresAtMs || undefined,
-    }),
-  );
-  const list = lines.length === 0 ? '[]' : `[\n${lines.join(',\n')}\n]`;
-  const rest = JSON.stringify(more).slice(1, -1);
-  return Buffer.from(`{"entries":${list}${rest === '' ? '' : `,${rest}`}}\n`);
+  const out = new EntryWriter().ascii('{"entries":[');
+  let opening = '\n{';
+  for (const entry of entries) {
+    out.ascii(opening).fields(entry, !keysOnly).ascii('}');
+    opening = ',\n{';
+  }
+  return out.text(`${entries.length === 0 ? '' : '\n'}]${lastFields(more)}\n`).take();
 };
 
 const toLines = ({ entries }: ScanPage, keysOnly: boolean): Buffer =>

@@ -8,6 +8,7 @@ import type { Holdings } from '../../domain/holders.js';
 import { NodeError } from '../../domain/node-error.js';
 import type { ChangeBatch, WatchQuery } from '../../ports/change-feed.js';
 import { WatchCall, type Watches } from '../requests/watch-call.js';
+import { EntryWriter } from './entry-writer.js';
 import { refuseBody } from './ignored-input.js';
 import {
   bytesElement,
@@ -21,7 +22,7 @@ import {
 } from './json-body.js';
 import { bytesParameters, choiceParameter, durationParameter, parseQuery } from './query.js';
 import { errorBody } from './reply.js';
-import { batchJson } from './result-json.js';
+import { writeBatchJson } from './result-json.js';
 import { type RouteContext, readJsonBody, sendFailure, TIMEOUT_MS } from './route-context.js';
 import { WATCH_ROUTE } from './routes.js';
 
@@ -33,7 +34,7 @@ const HEADERS = {
   'cache-control': 'no-store, no-transform',
   'x-accel-buffering': 'no',
 };
-/** An event exists as a string and as bytes, and JSON or base64 is longer than the keys and values. */
+/** An event is copied once, and JSON or base64 is longer than the keys and values. */
 const JSON_EXPANSION = 4;
 const KEEPALIVE = ': keepalive\n\n';
 
@@ -41,9 +42,10 @@ const KEEPALIVE = ': keepalive\n\n';
 const stateOf = ({ cursor, synced, unreachableGroups }: ChangeBatch): string =>
   `${cursor} ${synced} ${unreachableGroups}`;
 
-const eventOf = (batch: ChangeBatch): string => {
+const eventOf = (batch: ChangeBatch): Buffer => {
   const id = batch.cursor || batch.resume;
-  return `${id === undefined ? '' : `id: ${id}\n`}data: ${JSON.stringify(batchJson(batch))}\n\n`;
+  const out = new EntryWriter().text(id === undefined ? 'data: ' : `id: ${id}\ndata: `);
+  return writeBatchJson(out, batch).ascii('\n\n').take();
 };
 
 const startEvents = (response: ServerResponse): void => {
@@ -71,7 +73,7 @@ export const sendRetryEvent = (response: ServerResponse, error: unknown): boolea
 };
 
 /** Resolves when the text has been handed to the kernel, or the connection is closed. */
-const write = (response: ServerResponse, text: string): Promise<void> =>
+const write = (response: ServerResponse, text: string | Buffer): Promise<void> =>
   new Promise((resolve) => {
     const done = () => {
       response.off('close', done);

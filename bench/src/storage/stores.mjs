@@ -20,6 +20,11 @@ const openNori = async (dir, profile) => {
     getSync: (key) => db.getSync(key),
     get: (key) => db.get(key),
     getMany: (keys) => db.getMany(keys),
+    takeFirst: async () => {
+      const [key] = db.keysSync({ limit: 1 });
+      await db.delete(key);
+      return key;
+    },
     iterations: {
       scanSync: (visit) => {
         for (const [key, value] of db.scanSync()) visit(key, value);
@@ -68,6 +73,11 @@ const openClassicLevel = async (dir, profile = {}) => {
     getSync: (key) => db.getSync(key),
     get: (key) => db.get(key),
     getMany: (keys) => db.getMany(keys),
+    takeFirst: async () => {
+      const [key] = await db.keys({ limit: 1 }).all();
+      await db.del(key, { sync });
+      return key;
+    },
     iterations: {
       'nextv(1000)': nextv(1000),
       'nextv(10000)': nextv(10_000),
@@ -106,6 +116,11 @@ const openLmdb = async (dir, profile = {}) => {
     getFast: (key) => db.getBinaryFast(key),
     get: async (key) => db.getBinary(key),
     getMany: (keys) => db.getMany(keys),
+    takeFirst: () => {
+      const [key] = db.getKeys({ limit: 1 });
+      db.removeSync(key);
+      return key;
+    },
     iterations: {
       getRange: (visit) => {
         for (const { key, value } of db.getRange()) visit(key, value);

@@ -197,6 +197,17 @@ const iterate = (job) =>
     ),
   );
 
+/** Drains a queue without remembering its head. */
+const queue = async ({ store: name, dir, jobs }) => {
+  const store = await openStore(name, dir);
+  await loadEntries(store, shuffledEntries(jobs));
+  const startMs = performance.now();
+  for (let i = 0; i < jobs; i++) check(keyOf(i).equals(await store.takeFirst()), `job ${i}`);
+  const perSecond = jobs / secondsSince(startMs);
+  await store.close();
+  return { perSecond };
+};
+
 /** Checks that the store is usable, with one write and one read. */
 const probe = async ({ store: name, dir }) => {
   const store = await openStore(name, dir);
@@ -206,4 +217,15 @@ const probe = async ({ store: name, dir }) => {
   return {};
 };
 
-export const workloads = { probe, settle, putBatches, putInFlight, durablePut, getSync, getAwaited, getMany, iterate };
+export const workloads = {
+  probe,
+  settle,
+  putBatches,
+  putInFlight,
+  durablePut,
+  getSync,
+  getAwaited,
+  getMany,
+  iterate,
+  queue,
+};

@@ -19,6 +19,7 @@ const sizesOf = (plan) =>
         durable: 5000,
         puts: 400_000,
         gets: 50_000,
+        jobs: 5000,
         storeMib: 64,
         logMib: 16,
         appends: 30_000,
@@ -29,6 +30,7 @@ const sizesOf = (plan) =>
         durable: 200_000,
         puts: 10_000_000,
         gets: 500_000,
+        jobs: 20_000,
         storeMib: 1024,
         logMib: 128,
         appends: 500_000,
@@ -46,9 +48,13 @@ const measureSettled = (workload) => async (store, plan) => {
 };
 
 const measureOpen = async (store, plan) => {
+  const secondsOf = async (name, bytes) => {
+    const { dir } = await prepared(name, store, (path) => runChild({ workload: 'fill', store, dir: path, bytes }));
+    return (await runChild({ workload: 'open', store, dir, bytes }, plan.execArgvOf?.(store))).seconds;
+  };
   const bytes = sizesOf(plan).storeMib * MIB;
-  const { dir } = await prepared('large', store, (path) => runChild({ workload: 'fill', store, dir: path, bytes }));
-  return runChild({ workload: 'open', store, dir, bytes }, plan.execArgvOf?.(store));
+  const large = await secondsOf('large', bytes);
+  return { seconds: large, growth: large / (await secondsOf('tenth', Math.round(bytes / 10))) };
 };
 
 /** Opens a copy of the directory that a killed process left behind. */
@@ -217,8 +223,25 @@ const workloads = [
         smallerIsBetter: true,
         format: seconds,
       },
+      {
+        what: '… beside a tenth of that size',
+        figure: 'growth',
+        floor: 1.3,
+        goal: 1,
+        smallerIsBetter: true,
+        format: times,
+      },
     ],
-    after: () => forget('large'),
+    after: () => {
+      forget('large');
+      forget('tenth');
+    },
+  },
+  {
+    id: 'queue',
+    variants: STORES,
+    measure: measureEmpty(({ jobs }) => ({ workload: 'queue', jobs })),
+    rows: [throughputRow('take the first key and delete it', atLeast('lmdb', 1 / 8), atLeast('lmdb', 1 / 2))],
   },
   ...[
     { valueBytes: 1024, name: '1 KiB', floor: 150, goal: 300 },

@@ -142,7 +142,7 @@ export abstract class KeyedStore {
     return found instanceof Promise ? found.then(foundEntry) : foundEntry(found);
   }
 
-  /** As {@link getEntry}, but returns `NOT_CACHED` instead of reading from disk. */
+  /** As {@link getEntry}, but returns `NOT_CACHED` instead of reading a data block from disk. */
   getCachedEntry(key: Bytes, options?: ReadOptions): FoundEntry | undefined | typeof NOT_CACHED {
     const found = this.#reader.getCached(this.#storedKey(key), this.#seqOf(options));
     return typeof found === 'symbol' ? found : foundEntry(found);

@@ -12,7 +12,12 @@ export { type BlockFile, type BlockSource, READ_DEFERRED } from './read/block-so
 export type { TableDumpItem } from './read/dump.js';
 export type { Entries, EntryRange } from './read/entries.js';
 export { salvageTable, type TableSalvageItem } from './read/salvage.js';
-export { SSTableReader, type SSTableReaderOptions, type SSTableReaderStats } from './read/sstable-reader.js';
+export {
+  type DeferredTable,
+  SSTableReader,
+  type SSTableReaderOptions,
+  type SSTableReaderStats,
+} from './read/sstable-reader.js';
 export type { TableCursor, TableCursorOptions } from './read/table-cursor.js';
 export type { TableLayout } from './read/table-metadata.js';
 export type { TableVerification } from './read/verify.js';

@@ -75,6 +75,8 @@ export interface ResolvedOptions {
   readonly expiresByClock: boolean;
   readonly compactionFilter: CompactionFilterSpec | undefined;
   readonly tolerateDamage: boolean;
+  /** See `VersionSetOptions`. A server wants to know its damage at the start, and no read that blocks. */
+  readonly defersTables: boolean;
   readonly onDamageChange: (() => void) | undefined;
   readonly lock: boolean;
   readonly lockWaitMs: number;
@@ -152,6 +154,7 @@ export const resolveOptions = (options: LsmOptions, workerExecutor: () => TaskEx
     expiresByClock: !options.expiry,
     compactionFilter: options.compactionFilter && filterSpec(options.compactionFilter),
     tolerateDamage: !readOnly && (options.tolerateDamage ?? false),
+    defersTables: !options.tolerateDamage && !options.onDamageChange && options.diskReads !== 'async',
     onDamageChange: options.onDamageChange,
     lock: options.lock ?? true,
     lockWaitMs: duration(options, 'lockWaitMs', 0),

@@ -1,12 +1,12 @@
 import type { FileSystem } from 'nori-io';
 import type { Meter } from 'nori-observe';
 import { mustAscend } from 'nori-observe/invariants';
-import type { BlockCache, SSTableReader } from 'nori-sstable';
+import type { BlockCache, DeferredTable, SSTableReader } from 'nori-sstable';
 import { LsmError, toLsmError } from '../base/errors.js';
 import { FragmentedRangeTombstones, type RangeTombstone } from '../base/range-tombstones.js';
 import { type TableMeta, tableName } from '../base/table-meta.js';
 import { isBusy } from '../fs/busy-files.js';
-import { openTable } from '../table/open-table.js';
+import { openDeferredTable, openTable } from '../table/open-table.js';
 import { ScanIndexSet } from '../table/scan-index-set.js';
 import { Table } from '../table/table.js';
 import type { Manifest } from './manifest.js';
@@ -21,11 +21,13 @@ export interface VersionSetOptions {
   readonly dir: string;
   readonly cache: BlockCache;
   readonly meter: Meter;
-  /** Called for a table that is corrupt at open. It stays in the version, and reads that need it fail. */
+  /** Called for a table that is corrupt at open, or at its first use. It stays in the version, and reads that need it fail. */
   readonly onCorruptTable: (error: LsmError) => void;
   /** See `LsmOptions.tolerateDamage`. */
   readonly tolerateDamage?: boolean;
   readonly readOnly?: boolean;
+  /** The listed tables read their index and filter at their first use. Not with `tolerateDamage`. Default: false. */
+  readonly defersTables?: boolean;
 }
 
 /**
@@ -219,10 +221,14 @@ export class VersionSet {
 
   async #openListed(): Promise<void> {
     const { levels } = this.manifest.state;
+    // The keys of encrypted tables are checked at once.
+    const isDeferred = this.#options.defersTables && !this.#options.fs.encryption;
     const listed = levels.flatMap((tables) => [...tables.values()]);
     for (let i = 0; i < listed.length; i += OPEN_AT_ONCE) {
       // Wait for all, even after a failure. Tables that are still being opened could not be closed.
-      const opened = await Promise.allSettled(listed.slice(i, i + OPEN_AT_ONCE).map((meta) => this.#table(meta)));
+      const opened = await Promise.allSettled(
+        listed.slice(i, i + OPEN_AT_ONCE).map((meta) => this.#table(meta, isDeferred)),
+      );
       for (const result of opened) if (result.status === 'rejected') throw result.reason;
     }
     this.#installed.apply(this.manifest.state.snapshot());
@@ -255,12 +261,16 @@ export class VersionSet {
     }
   }
 
-  async #table(meta: TableMeta): Promise<Table> {
+  async #table(meta: TableMeta, isDeferred = false): Promise<Table> {
     const known = this.#open.get(meta.number);
     if (known !== undefined) return known;
-    const table = new Table(meta, await this.#openReader(meta), {
+    const table = new Table(meta, await this.#openReader(meta, isDeferred), {
       unused: (unused) => this.#releaseTable(unused),
       damageChanged: () => this.onDamageChange(),
+      loadFailed: (error) => {
+        this.#options.onCorruptTable(error);
+        this.onDamageChange();
+      },
       scanIndexWanted: (sought, seeks) => this.keyFiles.listener?.wanted(sought, seeks),
       scanIndexFailed: (failed) => this.keyFiles.discard(failed),
     });
@@ -268,13 +278,17 @@ export class VersionSet {
     return table;
   }
 
-  async #openReader(meta: TableMeta): Promise<SSTableReader | LsmError> {
+  async #openReader(meta: TableMeta, isDeferred: boolean): Promise<SSTableReader | DeferredTable | LsmError> {
     const { fs, dir, cache, meter, onCorruptTable, tolerateDamage = false } = this.#options;
     const path = `${dir}/${tableName(meta.number)}`;
     const onDamageChange = (): void => this.onDamageChange();
-    const opened = await openTable({ fs, path, cache, meter, tolerateDamage, onDamageChange }, meta);
+    const options = { fs, path, cache, meter, onDamageChange };
+    const opened = await (isDeferred
+      ? openDeferredTable(options, meta)
+      : openTable({ ...options, tolerateDamage }, meta));
     if (!(opened instanceof Error)) {
-      if (opened.filterProblem !== undefined) onCorruptTable(toLsmError(opened.filterProblem, `Cannot open ${path}`));
+      const problem = 'load' in opened ? undefined : opened.filterProblem;
+      if (problem !== undefined) onCorruptTable(toLsmError(problem, `Cannot open ${path}`));
       return opened;
     }
     if (opened.code === 'LSM_MISSING_TABLE' && !tolerateDamage) throw opened;

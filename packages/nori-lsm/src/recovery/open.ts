@@ -20,7 +20,7 @@ import { checkLogContinuity, checkManifestNotStale, LogReplay } from './replay.j
  * Opens a database and recovers it from a crash. See `Lsm.open`.
  *
  * 1. Validate the directory, take the lock and read the manifest (open-directory.ts).
- * 2. Open every table that the manifest lists (`VersionSet.open`).
+ * 2. Open every table that the manifest lists (`VersionSet.open`). Large ones may defer their index and filter.
  * 3. Replay the WAL records above `flushedSeq` into memtables (replay.ts).
  * 4. Check that the WAL continues where the tables end, and that the manifest is not stale.
  * 5. Delete orphan tables, scan indexes and key directories. The other scan indexes are opened in the background.
@@ -93,6 +93,7 @@ const recover = async (options: ResolvedOptions, manifest: Manifest, lock: Direc
       meter,
       onCorruptTable,
       tolerateDamage: options.tolerateDamage,
+      defersTables: options.defersTables,
     });
     engine = new Engine({ options, versions, cache, metrics: new LsmMetrics(meter) });
     if (options.wal) {

@@ -131,7 +131,16 @@ class ViewOpener {
       if (meter.wantsEvents) meter.event({ type: 'lsm.background_error', atMs: clock.now(), message: error.message });
     };
     const { fs } = this.#preopened;
-    const versions = await VersionSet.open(manifest, { fs, dir, cache, meter, onCorruptTable, readOnly: true });
+    const { defersTables } = this.#options;
+    const versions = await VersionSet.open(manifest, {
+      fs,
+      dir,
+      cache,
+      meter,
+      onCorruptTable,
+      readOnly: true,
+      defersTables,
+    });
     const engine = new Engine({ options: this.#options, versions, cache, metrics: new LsmMetrics(meter) });
     try {
       if (ownLog) await this.#replayLog(manifest, engine);

@@ -1,5 +1,5 @@
 // Opens a table file, and distinguishes a damaged or missing file from a failure that may pass.
-import { isDeviceError, SSTableReader, type SSTableReaderOptions } from 'nori-sstable';
+import { type DeferredTable, isDeviceError, SSTableReader, type SSTableReaderOptions } from 'nori-sstable';
 import { codeOf, LsmError, RESTORE_FILE, toLsmError, withRemedy } from '../base/errors.js';
 import { isDescribedBy, type TableMeta } from '../base/table-meta.js';
 
@@ -8,13 +8,28 @@ import { isDescribedBy, type TableMeta } from '../base/table-meta.js';
  * error counts as corruption.
  * @throws LsmError for any other failure
  */
-export const openTable = async (options: SSTableReaderOptions, meta: TableMeta): Promise<SSTableReader | LsmError> => {
-  const { path, tolerateDamage } = options;
-  let reader: SSTableReader;
+export const openTable = (options: SSTableReaderOptions, meta: TableMeta): Promise<SSTableReader | LsmError> =>
+  openChecked(options, meta, () =>
+    SSTableReader.open(options).catch((thrown: unknown) =>
+      options.tolerateDamage && isDeviceError(thrown) ? SSTableReader.open(options) : Promise.reject(thrown),
+    ),
+  );
+
+/** Like {@link openTable}, but a large table's index and filter are read at its first use. */
+export const openDeferredTable = (
+  options: Omit<SSTableReaderOptions, 'tolerateDamage'>,
+  meta: TableMeta,
+): Promise<SSTableReader | DeferredTable | LsmError> =>
+  openChecked(options, meta, () => SSTableReader.openDeferred(options));
+
+const openChecked = async <Opened extends SSTableReader | DeferredTable>(
+  { path, tolerateDamage }: SSTableReaderOptions,
+  meta: TableMeta,
+  open: () => Promise<Opened>,
+): Promise<Opened | LsmError> => {
+  let reader: Opened;
   try {
-    reader = await SSTableReader.open(options).catch((thrown: unknown) =>
-      tolerateDamage && isDeviceError(thrown) ? SSTableReader.open(options) : Promise.reject(thrown),
-    );
+    reader = await open();
   } catch (cause) {
     if (codeOf(cause) === 'IO_NOT_FOUND') {
       return new LsmError('LSM_MISSING_TABLE', withRemedy(`${path} is missing.`, RESTORE_FILE), { file: path, cause });

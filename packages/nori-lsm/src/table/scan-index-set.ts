@@ -35,7 +35,7 @@ export class ScanIndexSet {
 
   /** True if the table has a scan index that is not open yet. */
   canOpen(table: Table): boolean {
-    return table.keyFile === undefined && table.isOpen && this.#onDisk.has(table.meta.number);
+    return table.keyFile === undefined && this.#onDisk.has(table.meta.number) && table.isOpen;
   }
 
   /** Sets `table.keyFile`, or discards the file. The caller keeps the table open meanwhile. */

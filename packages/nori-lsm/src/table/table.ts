@@ -2,6 +2,7 @@ import type { Compression } from 'nori-io';
 import type {
   BlockDamage,
   BlockSource,
+  DeferredTable,
   KeyFile,
   KeyHash,
   READ_DEFERRED,
@@ -9,10 +10,11 @@ import type {
   TableCursor,
   TableCursorOptions,
   TableEntry,
+  TableProperties,
 } from 'nori-sstable';
 import { keyAfter } from '../base/bytes.js';
 import type { BoundedRange } from '../base/coverage.js';
-import type { LsmError } from '../base/errors.js';
+import { type LsmError, toLsmError } from '../base/errors.js';
 import type { TableMeta } from '../base/table-meta.js';
 import type { ExpirySample } from './expiry-sample.js';
 import type { IterableTable } from './table-iterator.js';
@@ -24,6 +26,8 @@ interface TableEvents {
   /** The last reference was released. */
   unused(table: Table): void;
   damageChanged(): void;
+  /** The index or filter of a deferred table is corrupt. */
+  loadFailed(error: LsmError): void;
   scanIndexWanted(table: Table, seeks: number): void;
   scanIndexFailed(table: Table): void;
 }
@@ -58,10 +62,16 @@ interface UnreadablePart extends BoundedRange {
  * the manifest no longer lists it.
  *
  * A table that is too corrupt to open stays in the version. Reads that need it fail with its error; other reads work.
+ * A *deferred* table reads its index and filter at its first use, and becomes such a table if they are corrupt.
  */
 export class Table implements IterableTable {
   readonly meta: TableMeta;
-  readonly #reader: SSTableReader | LsmError;
+  /** Undefined if the table is deferred, or `#openError` is set. */
+  #reader: SSTableReader | undefined;
+  /** Holds the file until there is a reader. */
+  #deferred: DeferredTable | undefined;
+  #openError: LsmError | undefined;
+  readonly #properties: TableProperties | undefined;
   readonly #events: TableEvents;
   #fileProblem: FileProblem | undefined;
   #references = 0;
@@ -74,12 +84,45 @@ export class Table implements IterableTable {
   /** Set by `ScanIndexSet`. It can appear or be closed while a cursor reads the table. */
   keyFile: KeyFile | undefined;
 
-  /** @param reader the open table, or the error from opening it */
-  constructor(meta: TableMeta, reader: SSTableReader | LsmError, events: TableEvents) {
+  /** @param opened the open table, or the error from opening it */
+  constructor(meta: TableMeta, opened: SSTableReader | DeferredTable | LsmError, events: TableEvents) {
     this.meta = meta;
-    this.#reader = reader;
     this.#events = events;
-    if (reader instanceof Error) this.#fileProblem = { error: reader, losesKeys: true };
+    if (opened instanceof Error) this.#fail(opened);
+    else {
+      this.#properties = opened.properties;
+      if ('load' in opened) this.#deferred = opened;
+      else this.#reader = opened;
+    }
+  }
+
+  #fail(error: LsmError): void {
+    this.#openError = error;
+    this.#fileProblem = { error, losesKeys: true };
+  }
+
+  #load(): SSTableReader {
+    if (this.#openError !== undefined) throw this.#openError;
+    try {
+      this.#reader = this.#deferred!.load();
+    } catch (thrown) {
+      const error = toLsmError(thrown, 'Cannot open a table');
+      if (error.code !== 'LSM_CORRUPT_TABLE') throw thrown;
+      this.#fail(error);
+      this.#events.loadFailed(error);
+      throw error;
+    }
+    this.#deferred = undefined;
+    return this.#reader;
+  }
+
+  /** For estimates, which do without a table that cannot be read. */
+  #readerIfReadable(): SSTableReader | undefined {
+    try {
+      return this.reader;
+    } catch {
+      return undefined;
+    }
   }
 
   get smallestKey(): Uint8Array {
@@ -92,25 +135,24 @@ export class Table implements IterableTable {
 
   /** The latest expiry of any entry, in milliseconds since the epoch; infinite if it is not known. */
   get latestExpiryMs(): number {
-    const reader = this.#reader;
-    if (reader instanceof Error) return Number.POSITIVE_INFINITY;
-    const { latestExpiryMs, earliestExpiryMs } = reader.properties;
+    if (this.#properties === undefined) return Number.POSITIVE_INFINITY;
+    const { latestExpiryMs, earliestExpiryMs } = this.#properties;
     return latestExpiryMs >= earliestExpiryMs ? latestExpiryMs : Number.POSITIVE_INFINITY;
   }
 
   /** Approximate bytes of data before `key`; 0 if the table is corrupt. See `SSTableReader.approximateOffset`. */
   approximateOffset(key: Uint8Array): number {
-    return this.#reader instanceof Error ? 0 : this.#reader.approximateOffset(key);
+    return this.#readerIfReadable()?.approximateOffset(key) ?? 0;
   }
 
   /** Total size of its data blocks. */
   get dataBytes(): number {
-    return this.#reader instanceof Error ? this.meta.fileBytes : this.#reader.properties.dataBytes;
+    return this.#properties?.dataBytes ?? this.meta.fileBytes;
   }
 
   /** What compression saves in the file. */
   get savedBytes(): number {
-    return this.#reader instanceof Error ? 0 : this.#reader.properties.savedBytes;
+    return this.#properties?.savedBytes ?? 0;
   }
 
   /**
@@ -122,23 +164,21 @@ export class Table implements IterableTable {
   }
 
   get compression(): Compression {
-    return this.#reader instanceof Error ? 'none' : this.#reader.properties.compression;
+    return this.#properties?.compression ?? 'none';
   }
 
   get blockBytes(): number {
-    return this.#reader instanceof Error ? 0 : this.#reader.properties.blockBytes;
+    return this.#properties?.blockBytes ?? 0;
   }
 
   /** Bytes of the file that are kept in memory: index, filter, properties. */
   get pinnedBytes(): number {
-    return this.#reader instanceof Error ? 0 : this.#reader.stats().pinnedBytes;
+    return this.#reader?.stats().pinnedBytes ?? 0;
   }
 
   /** @throws the error from opening the table, if it is corrupt */
   get reader(): SSTableReader {
-    const reader = this.#reader;
-    if (reader instanceof Error) throw reader;
-    return reader;
+    return this.#reader ?? this.#load();
   }
 
   get largestSeq(): number {
@@ -189,9 +229,9 @@ export class Table implements IterableTable {
     return typeof entry === 'object' ? { ...entry, seq: sequence } : entry;
   }
 
-  /** Checks the bloom filter, without a disk read. False means that the key is absent, or the table corrupt. */
+  /** Checks the bloom filter. False means that the key is absent, or the table unreadable. */
   mayContain(hash: KeyHash): boolean {
-    return !(this.#reader instanceof Error) && this.#reader.mayContain(hash);
+    return this.#readerIfReadable()?.mayContain(hash) ?? false;
   }
 
   openCursor(options?: TableCursorOptions, skipDamage?: TableCursorOptions['skipDamage']): TableCursor {
@@ -213,28 +253,31 @@ export class Table implements IterableTable {
     return { lower: this.smallestKey, upper: keyAfter(this.largestKey) };
   }
 
-  /** False if the table was too corrupt to open, or missing. */
+  /** False if the table was too corrupt to open, or missing. Loads a deferred table to find out. */
   get isOpen(): boolean {
-    return !(this.#reader instanceof Error);
+    this.#readerIfReadable();
+    return this.#openError === undefined;
   }
 
   /** True if any damage is known, even if it loses no keys. */
   get isDamaged(): boolean {
-    return this.#fileProblem !== undefined || this.reader.damage.size > 0 || this.reader.filterProblem !== undefined;
+    if (this.#fileProblem !== undefined) return true;
+    const reader = this.#reader;
+    return reader !== undefined && (reader.damage.size > 0 || reader.filterProblem !== undefined);
   }
 
-  /** True if the damage may affect all its keys. */
+  /** True if the damage may affect all its keys. Loads a deferred table to find out. */
   get isLost(): boolean {
-    return this.#fileProblem?.losesKeys === true;
+    return !this.isOpen || this.#fileProblem?.losesKeys === true;
   }
 
   /** True if a task can open the file only with the layout of this table's reader. */
   get hasDamagedMetadata(): boolean {
-    return !this.isLost && (this.#fileProblem !== undefined || this.reader.filterProblem !== undefined);
+    return !this.isLost && (this.#fileProblem !== undefined || this.#reader?.filterProblem !== undefined);
   }
 
   get damagedBlocks(): readonly BlockDamage[] {
-    return this.isLost ? [] : [...this.reader.damage.values()];
+    return this.isLost ? [] : [...(this.#reader?.damage.values() ?? [])];
   }
 
   get unreadable(): readonly UnreadablePart[] {
@@ -243,7 +286,7 @@ export class Table implements IterableTable {
 
   /** True if known damage explains an error at this file offset. */
   hasDamageAt(offset: number | undefined): boolean {
-    return this.isLost || (offset !== undefined && this.reader.damage.has(offset));
+    return this.isLost || (offset !== undefined && this.#reader?.damage.has(offset) === true);
   }
 
   /** Records damage outside the blocks of an open table, or its absence. */
@@ -269,6 +312,6 @@ export class Table implements IterableTable {
   /** Closes the table and its scan index, if they are open. */
   async close(): Promise<void> {
     if (this.keyFile !== undefined) await this.keyFile.close().catch(() => {});
-    if (!(this.#reader instanceof Error)) await this.#reader.close();
+    await (this.#reader ?? this.#deferred)?.close();
   }
 }

@@ -20,7 +20,7 @@ import { openTableFile, openTableFileSync } from './open-file.js';
 import { scrubTable } from './scrub.js';
 import { TableCursor, type TableCursorOptions } from './table-cursor.js';
 import { TableFile } from './table-file.js';
-import { loadMetadata, metadataOf, type TableLayout, type TableMetadata } from './table-metadata.js';
+import { loadMetadata, metadataOf, readProperties, type TableLayout, type TableMetadata } from './table-metadata.js';
 import { type TableVerification, verifyTable } from './verify.js';
 
 const CURSOR_NAMES: ReadonlySet<string> = new Set<keyof TableCursorOptions>([
@@ -34,6 +34,7 @@ const CURSOR_NAMES: ReadonlySet<string> = new Set<keyof TableCursorOptions>([
 ]);
 
 const OPEN_NAMES = 'path fs encryptionKeys cache meter tolerateDamage onDamageChange layout'.split(' ');
+const DEFERRED_NAMES = 'path fs encryptionKeys cache meter onDamageChange'.split(' ');
 
 /** Options of {@link SSTableReader.open}. */
 export interface SSTableReaderOptions extends TableLocation {
@@ -52,6 +53,18 @@ export interface SSTableReaderOptions extends TableLocation {
   readonly onDamageChange?: () => void;
   /** Another reader's {@link SSTableReader.layout}, to use instead of the metadata in the file. */
   readonly layout?: TableLayout | undefined;
+}
+
+/** An open table whose index and filter have not been read. See {@link SSTableReader.openDeferred}. */
+export interface DeferredTable {
+  readonly properties: TableProperties;
+  /**
+   * Reads and verifies them synchronously. The reader then owns the file. After a failure, the call can be repeated.
+   * @throws as {@link SSTableReader.open}
+   */
+  load(): SSTableReader;
+  /** Closes the file of a table that was not loaded. */
+  close(): Promise<void>;
 }
 
 /** Statistics of a reader. Counters start when it is opened. */
@@ -106,15 +119,27 @@ export class SSTableReader {
     const fs = fileSystemOf(options);
     const file = await openTableFile(fs, options.path);
     try {
-      if (options.layout) return SSTableReader.#of(fs, file, metadataOf(options.layout), options);
-      const steps = loadMetadata(options.path, file.sizeSync(), options.tolerateDamage);
-      let step = steps.next();
-      while (!step.done) {
-        const bytes = new Uint8Array(step.value.length);
-        const count = await file.read(bytes, step.value.offset);
-        step = steps.next(bytes.subarray(0, count));
-      }
-      return SSTableReader.#of(fs, file, step.value, options);
+      return await SSTableReader.#load(fs, file, options);
+    } catch (error) {
+      await file.close();
+      throw error;
+    }
+  }
+
+  /**
+   * Like {@link SSTableReader.open}, but leaves the index and the filter of a large table to
+   * {@link DeferredTable.load}. It then takes the same time whatever the table's size.
+   */
+  static async openDeferred(
+    options: Omit<SSTableReaderOptions, 'tolerateDamage' | 'layout'>,
+  ): Promise<SSTableReader | DeferredTable> {
+    checkOptions('SSTableReader.openDeferred', options, DEFERRED_NAMES);
+    const fs = fileSystemOf(options);
+    const file = await openTableFile(fs, options.path);
+    try {
+      const properties = await readProperties(file, options.path, file.sizeSync());
+      if (properties === undefined) return await SSTableReader.#load(fs, file, options);
+      return { properties, load: () => SSTableReader.#loadSync(fs, file, options), close: () => file.close() };
     } catch (error) {
       await file.close();
       throw error;
@@ -127,19 +152,35 @@ export class SSTableReader {
     const fs = fileSystemOf(options);
     const file = openTableFileSync(fs, options.path);
     try {
-      if (options.layout) return SSTableReader.#of(fs, file, metadataOf(options.layout), options);
-      const steps = loadMetadata(options.path, file.sizeSync(), options.tolerateDamage);
-      let step = steps.next();
-      while (!step.done) {
-        const bytes = new Uint8Array(step.value.length);
-        const count = file.readSync(bytes, step.value.offset);
-        step = steps.next(bytes.subarray(0, count));
-      }
-      return SSTableReader.#of(fs, file, step.value, options);
+      return SSTableReader.#loadSync(fs, file, options);
     } catch (error) {
       file.closeSync();
       throw error;
     }
+  }
+
+  static async #load(fs: FileSystem, file: File, options: SSTableReaderOptions): Promise<SSTableReader> {
+    if (options.layout) return SSTableReader.#of(fs, file, metadataOf(options.layout), options);
+    const steps = loadMetadata(options.path, file.sizeSync(), options.tolerateDamage);
+    let step = steps.next();
+    while (!step.done) {
+      const bytes = new Uint8Array(step.value.length);
+      const count = await file.read(bytes, step.value.offset);
+      step = steps.next(bytes.subarray(0, count));
+    }
+    return SSTableReader.#of(fs, file, step.value, options);
+  }
+
+  static #loadSync(fs: FileSystem, file: File, options: SSTableReaderOptions): SSTableReader {
+    if (options.layout) return SSTableReader.#of(fs, file, metadataOf(options.layout), options);
+    const steps = loadMetadata(options.path, file.sizeSync(), options.tolerateDamage);
+    let step = steps.next();
+    while (!step.done) {
+      const bytes = new Uint8Array(step.value.length);
+      const count = file.readSync(bytes, step.value.offset);
+      step = steps.next(bytes.subarray(0, count));
+    }
+    return SSTableReader.#of(fs, file, step.value, options);
   }
 
   /** The ID of the file's encryption key, or `'plaintext'`. */

@@ -1,5 +1,5 @@
 // Loads and verifies the metadata that an open table pins: footer, properties, filter and top-level index.
-import { codecFor, readU32LE } from 'nori-io';
+import { codecFor, type File, readU32LE } from 'nori-io';
 import { damagedPart, SSTableError, type SSTableErrorCode } from '../errors.js';
 import { checkBlock, unsupportedCompression } from '../format/block-contents.js';
 import { BloomFilter } from '../format/bloom-filter.js';
@@ -21,6 +21,7 @@ const FIRST_READ_BYTES_MIN = 16 * 1024;
 const FIRST_READ_BYTES_MAX = 512 * 1024;
 /** The metadata of a typical table is less than 1/32 of the file. */
 const FIRST_READ_SHIFT = 5;
+const PROPERTIES_READ_BYTES = 4096;
 
 /** A range of the file that {@link loadMetadata} needs. */
 export interface ReadRequest {
@@ -93,45 +94,79 @@ export function* loadMetadata(
     if (length > TAIL_BYTES_MAX) throw corrupt('SSTABLE_CORRUPT_INDEX', 'index', 'it is too large', path, footer.index);
     tail = yield { offset: start, length };
   }
-  const metadata = decodeTail(path, fileBytes, footer, tail, start);
+  const metadata = decodeTail({ path, bytes: tail, start }, fileBytes, footer);
   if (metadata.filterProblem !== undefined && !isTolerant) throw metadata.filterProblem;
   return metadata;
 }
 
-// `tail` holds the file from offset `start`, which is at or before footer.tailStart.
-function decodeTail(path: string, fileBytes: number, footer: Footer, tail: Uint8Array, start: number): TableMetadata {
-  const plainContents = (handle: BlockHandle): Uint8Array => {
-    const at = handle.offset - start;
-    const type = tail[at + handle.size]!;
-    if (type !== COMPRESSION_NONE) throw unsupportedCompression(type, path, handle.offset);
-    return tail.subarray(at, at + handle.size);
-  };
-  const contentsOf = (handle: BlockHandle, code: SSTableErrorCode, what: string): Uint8Array => {
-    const problem = checkBlock(tail, handle.offset - start, handle.size);
-    if (problem) throw corrupt(code, what, problem, path, handle);
-    return plainContents(handle);
-  };
-  const propertyBytes = contentsOf(footer.properties, 'SSTABLE_CORRUPT_PROPERTIES', 'properties block');
-  const corruptProperties = (problem: string): SSTableError =>
-    corrupt('SSTABLE_CORRUPT_PROPERTIES', 'properties block', problem, path, footer.properties);
-  const properties = decodeProperties(propertyBytes, fileBytes);
-  if (typeof properties === 'string') throw corruptProperties(properties);
+/** The bytes of the file from offset `start` to its end. */
+interface Tail {
+  readonly path: string;
+  readonly bytes: Uint8Array;
+  readonly start: number;
+}
+
+function plainContents({ path, bytes, start }: Tail, handle: BlockHandle): Uint8Array {
+  const at = handle.offset - start;
+  const type = bytes[at + handle.size]!;
+  if (type !== COMPRESSION_NONE) throw unsupportedCompression(type, path, handle.offset);
+  return bytes.subarray(at, at + handle.size);
+}
+
+function contentsOf(tail: Tail, handle: BlockHandle, code: SSTableErrorCode, what: string): Uint8Array {
+  const problem = checkBlock(tail.bytes, handle.offset - tail.start, handle.size);
+  if (problem) throw corrupt(code, what, problem, tail.path, handle);
+  return plainContents(tail, handle);
+}
+
+function corruptProperties(path: string, footer: Footer, problem: string): SSTableError {
+  return corrupt('SSTABLE_CORRUPT_PROPERTIES', 'properties block', problem, path, footer.properties);
+}
+
+function propertiesOf(tail: Tail, fileBytes: number, footer: Footer): TableProperties {
+  const { path } = tail;
+  const contents = contentsOf(tail, footer.properties, 'SSTABLE_CORRUPT_PROPERTIES', 'properties block');
+  const properties = decodeProperties(contents, fileBytes);
+  if (typeof properties === 'string') throw corruptProperties(path, footer, properties);
   if (typeof properties === 'number') throw unsupportedCompression(properties, path, footer.properties.offset);
   requireCodec(properties, path, footer.properties.offset);
+  return properties;
+}
 
+/**
+ * Reads only the footer and the properties. Undefined if loading all metadata costs little more, or if the properties
+ * are too large for one small read.
+ */
+export async function readProperties(
+  file: File,
+  path: string,
+  fileBytes: number,
+): Promise<TableProperties | undefined> {
+  if (fileBytes >>> FIRST_READ_SHIFT <= FIRST_READ_BYTES_MIN) return undefined;
+  const bytes = new Uint8Array(PROPERTIES_READ_BYTES);
+  const start = fileBytes - bytes.length;
+  if ((await file.read(bytes, start)) < bytes.length) throw notATable(path);
+  const footer = decodeFooter(bytes.subarray(bytes.length - FOOTER_BYTES), path, fileBytes);
+  return footer.properties.offset < start ? undefined : propertiesOf({ path, bytes, start }, fileBytes, footer);
+}
+
+// `tail` starts at or before footer.tailStart.
+function decodeTail(tail: Tail, fileBytes: number, footer: Footer): TableMetadata {
+  const { path, bytes, start } = tail;
+  const properties = propertiesOf(tail, fileBytes, footer);
   // Copy the blocks, so that the whole tail buffer is not retained.
-  const indexBytes = contentsOf(footer.index, 'SSTABLE_CORRUPT_INDEX', 'index').slice();
+  const indexBytes = contentsOf(tail, footer.index, 'SSTABLE_CORRUPT_INDEX', 'index').slice();
   const index = IndexBlock.decode(indexBytes, boundsOf(footer, properties));
   if (!index) throw corrupt('SSTABLE_CORRUPT_INDEX', 'index', 'an entry is invalid', path, footer.index);
   const isConsistent = footer.hasTwoLevelIndex
     ? properties.dataBlocks >= index.count
     : properties.dataBlocks === index.count && properties.dataBytes === footer.tailStart;
-  if (!isConsistent) throw corruptProperties('it does not match the index');
+  if (!isConsistent) throw corruptProperties(path, footer, 'it does not match the index');
   let filter: BloomFilter | undefined;
   let filterProblem: SSTableError | undefined;
   if (footer.filter) {
-    const problem = checkBlock(tail, footer.filter.offset - start, footer.filter.size);
-    const decoded = problem ? 'corrupt' : BloomFilter.decode(plainContents(footer.filter).slice());
+    const problem = checkBlock(bytes, footer.filter.offset - start, footer.filter.size);
+    const decoded = problem ? 'corrupt' : BloomFilter.decode(plainContents(tail, footer.filter).slice());
     if (decoded === 'corrupt') {
       filterProblem = corrupt(
         'SSTABLE_CORRUPT_FILTER',
@@ -143,7 +178,15 @@ function decodeTail(path: string, fileBytes: number, footer: Footer, tail: Uint8
     } else if (decoded !== 'unknown') filter = decoded;
   }
   const memoryBytes = index.memoryBytes + (filter ? footer.filter!.size : 0) + footer.properties.size;
-  return { footer, properties, index, filter, filterProblem, checksums: checksumsOf(footer, tail, start), memoryBytes };
+  return {
+    footer,
+    properties,
+    index,
+    filter,
+    filterProblem,
+    checksums: checksumsOf(footer, bytes, start),
+    memoryBytes,
+  };
 }
 
 function boundsOf(footer: Footer, properties: TableProperties): IndexBounds {

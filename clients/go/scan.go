@@ -16,7 +16,7 @@ const (
 	pageKeys = 10_000
 	// pageDeletes is the page and batch size of a prefix delete.
 	// A Raft group keeps 1,024 outcomes per client for retries, and other callers need some.
-	pageDeletes = 256
+	pageDeletes = 768
 )
 
 // Range selects the keys of a scan or count. It needs a Prefix, both bounds or All, so that a prefix or bound

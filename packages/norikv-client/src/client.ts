@@ -6,7 +6,7 @@ import { BATCH, checkCall, DELETE, GET, NO_OPTIONS, PUT, WATCH_CLUSTER } from '.
 import { ChangeFeed } from './common/change-feed.js';
 import { checkKeyCount, checkSignal, checkTimeout, toConsistency, toMaxStaleness } from './common/checks.js';
 import { ClientScope, type Clock } from './common/client-scope.js';
-import { deleteBatchSize } from './common/delete-prefix.js';
+import { deletesInFlightMax } from './common/delete-prefix.js';
 import { errorText, invalidArgument, NoriError } from './common/errors.js';
 import { putKeepingTtl } from './common/keep-ttl.js';
 import { LockSession } from './common/lock-session.js';
@@ -37,8 +37,6 @@ import { batchRows, checkAtomic, deleteRow, getRow, pooledRows, putRow, txnRow }
 import { WatchRoutes } from './routing/watch-routes.js';
 import { Scanner } from './scan.js';
 import { warn } from './warn.js';
-
-const DELETE_BATCH_MAX = 256;
 
 /**
  * A client for one NoriKV cluster. Share one instance per process: it batches concurrent operations.
@@ -81,7 +79,7 @@ export class NoriClient extends BaseClient implements AsyncDisposable {
         const traceparent = dispatcher.options.traceparent();
         return (key) => this.#write(() => deleteRow(key, undefined), options, traceparent) as Promise<DeleteResult>;
       },
-      deleteBatchSize: deleteBatchSize(DELETE_BATCH_MAX, dispatcher.options),
+      deletesInFlightMax: deletesInFlightMax(dispatcher.options),
     });
     this.#dispatcher = dispatcher;
     this.#hasher = hasher;

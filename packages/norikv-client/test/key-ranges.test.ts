@@ -72,16 +72,16 @@ test('mistaken arguments send nothing', async () => {
   expect(await db.deletePrefix('', { all: true })).toBe(1);
 });
 
-test('a stalled deletePrefix holds one batch and two pages, and an abort leaves nothing in flight', async () => {
+test('a stalled deletePrefix holds three batches and three pages, and an abort leaves nothing in flight', async () => {
   const { node, db } = await filled(3100);
   node.onRow = ({ key }) => (text(key) === keyOf(300) ? 'silence' : undefined);
   const aborted = new AbortController();
   const failed = failure(db.deletePrefix('k', { signal: aborted.signal }));
-  await until(() => db.stats().succeeded === 2 + 511);
-  expect([db.stats().pending, node.rows.length]).toEqual([1, 2 + 512]);
-  expect(scansOf(node)).toMatchObject(new Array(2).fill({ keysOnly: true, forDelete: true, consistency: 2 }));
+  await until(() => db.stats().succeeded === 3 + 1023);
+  expect([db.stats().pending, node.rows.length]).toEqual([1, 3 + 1024]);
+  expect(scansOf(node)).toMatchObject(new Array(3).fill({ keysOnly: true, forDelete: true, consistency: 2 }));
   aborted.abort();
-  expect(await failed).toMatchObject({ code: 'CANCELLED', details: { deleted: 511 } });
+  expect(await failed).toMatchObject({ code: 'CANCELLED', details: { deleted: 1023 } });
   expect(db.stats().pending).toBe(0);
 });
 

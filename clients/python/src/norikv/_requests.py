@@ -39,7 +39,7 @@ from ._types import (
 
 SCAN_PAGE = 1000
 KEYS_PAGE = 10_000
-DELETE_PAGE = 256
+DELETE_PAGE = 768
 """Also a batch of deletes. A Raft group keeps 1,024 outcomes per client for retries, and other callers need some."""
 BATCH_ROWS_MAX = 4096
 ROW_OVERHEAD = 64

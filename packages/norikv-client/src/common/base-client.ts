@@ -118,7 +118,7 @@ interface ClientBackend {
   /** The same for the deletes of one `deletePrefix`. */
   deleter(options: OperationOptions): (key: Uint8Array) => Promise<DeleteResult>;
   /** How many of those may be in flight. */
-  readonly deleteBatchSize: number;
+  readonly deletesInFlightMax: number;
 }
 
 /**
@@ -496,7 +496,7 @@ export abstract class BaseClient {
    *   is the number of keys that were deleted, and another call deletes the rest
    */
   async deletePrefix(prefix: Bytes, options: DeletePrefixOptions = NO_OPTIONS, extra?: never): Promise<number> {
-    const { rows, deleteBatchSize } = this.#backend;
+    const { rows, deletesInFlightMax } = this.#backend;
     const { all, timeoutMs, signal } = checkCall(options, DELETE_PREFIX, extra);
     const bytes = rows.toBytes('prefix', prefix);
     checkDeletePrefix(bytes, all);
@@ -507,7 +507,7 @@ export abstract class BaseClient {
       range,
       limits,
     ) as AsyncIterable<ScanKey>;
-    return deleteKeys(keys, this.#backend.deleter({ timeoutMs, signal }), deleteBatchSize, signal);
+    return deleteKeys(keys, this.#backend.deleter({ timeoutMs, signal }), deletesInFlightMax, signal);
   }
 
   #scanSource(range: ScanRange, { timeoutMs, snapshot }: CountOptions): ScanSource {

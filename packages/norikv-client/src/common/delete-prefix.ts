@@ -9,9 +9,13 @@ interface PendingLimits {
   readonly pendingBytesMax: number;
 }
 
-/** The size of a batch: up to `max`, but leaving half of the client's pending limits to its other callers. */
-export const deleteBatchSize = (max: number, { pendingOperationsMax, pendingBytesMax }: PendingLimits): number =>
-  Math.max(1, Math.floor(Math.min(max, pendingOperationsMax / 2, pendingBytesMax / LIMITS.keyBytesMax / 2)));
+const BATCH_KEYS = 256;
+/** A Raft group keeps 1,024 outcomes per client for retries, and other callers need some. */
+const IN_FLIGHT_MAX = 3 * BATCH_KEYS;
+
+/** The deletes of one call leave half of the client's pending limits to its other callers. */
+export const deletesInFlightMax = ({ pendingOperationsMax, pendingBytesMax }: PendingLimits): number =>
+  Math.max(1, Math.floor(Math.min(IN_FLIGHT_MAX, pendingOperationsMax / 2, pendingBytesMax / LIMITS.keyBytesMax / 2)));
 
 /** An unset variable must not empty the store. @throws NoriError `INVALID_ARGUMENT` */
 export const checkDeletePrefix = (prefix: Bytes, all: boolean | undefined): void => {
@@ -20,35 +24,46 @@ export const checkDeletePrefix = (prefix: Bytes, all: boolean | undefined): void
 };
 
 /**
- * Returns the number of keys that existed. A batch settles before the next one starts: a Raft group keeps only 1,024
- * outcomes per client, so later deletes could otherwise evict the outcome of one that is being retried.
+ * Returns the number of keys that existed. Batches overlap, but none starts more than `inFlightMax` keys after the
+ * oldest unsettled one: later deletes could otherwise evict the outcome of one that is being retried.
  *
  * @throws NoriError with `details.deleted`, once no delete is in flight
  */
 export const deleteKeys = async (
   keys: AsyncIterable<ScanKey>,
   deleteKey: (key: Uint8Array) => Promise<DeleteResult>,
-  batchSize: number,
+  inFlightMax: number,
   signal: AbortSignal | undefined,
 ): Promise<number> => {
-  let deleted = 0;
+  const batchSize = Math.min(BATCH_KEYS, inFlightMax);
   const batch: Uint8Array[] = [];
-  const flush = async (): Promise<void> => {
-    const errors: NoriError[] = [];
+  const inFlight: Promise<void>[] = [];
+  const errors: NoriError[] = [];
+  let deleted = 0;
+  const send = async (): Promise<void> => {
     for (const result of await Promise.allSettled(batch.splice(0).map((key) => deleteKey(key)))) {
       if (result.status === 'rejected') errors.push(result.reason);
       else if (result.value.deleted) deleted++;
     }
-    if (errors.length > 0) throw errors.find(({ code }) => code === 'OUTCOME_UNKNOWN') ?? errors[0];
   };
+  const fail = (error: NoriError): void => void errors.push(error);
   try {
-    for await (const { key } of keys) if (batch.push(key) === batchSize) await flush();
-    await flush();
-    return deleted;
-  } catch (cause) {
-    const { code, message, details } = cause as NoriError;
-    const count = `${code === 'OUTCOME_UNKNOWN' ? 'at least ' : ''}${deleted} ${deleted === 1 ? 'key' : 'keys'}`;
-    const text = `deletePrefix stopped after deleting ${count}: ${message}`;
-    throw new NoriError(signal?.aborted ? 'CANCELLED' : code, text, { ...details, deleted }, { cause });
+    for await (const { key } of keys) {
+      if (errors.length > 0) break;
+      if (batch.push(key) < batchSize) continue;
+      inFlight.push(send().catch(fail));
+      if ((inFlight.length + 1) * batchSize > inFlightMax) await inFlight.shift();
+      if (errors.length > 0) break;
+    }
+    if (errors.length === 0) await send();
+  } catch (error) {
+    fail(error as NoriError);
   }
+  await Promise.all(inFlight);
+  const cause = errors.find(({ code }) => code === 'OUTCOME_UNKNOWN') ?? errors[0];
+  if (cause === undefined) return deleted;
+  const { code, message, details } = cause;
+  const count = `${code === 'OUTCOME_UNKNOWN' ? 'at least ' : ''}${deleted} ${deleted === 1 ? 'key' : 'keys'}`;
+  const text = `deletePrefix stopped after deleting ${count}: ${message}`;
+  throw new NoriError(signal?.aborted ? 'CANCELLED' : code, text, { ...details, deleted }, { cause });
 };

@@ -11,7 +11,9 @@ const COPIES_MAX = 128;
 
 /** The part of a call that the client uses. */
 export interface PendingCall {
-  /** The size of its key and value. */
+  /** More than 1 for a batch. */
+  readonly operations: number;
+  /** The size of their keys and values. */
   readonly bytes: number;
   /** The value of a put, or an encoded transaction. */
   readonly value?: Uint8Array | undefined;
@@ -37,6 +39,7 @@ export class CallContext {
   /** Until when these calls let those of locks go first. */
   lowPriorityUntilMs = 0;
   isClosed = false;
+  #pendingOperations = 0;
   #pendingBytes = 0;
   #identity: WriteIdentity | undefined;
 
@@ -61,24 +64,25 @@ export class CallContext {
       oldest.release();
     }
     const { pendingOperationsMax, pendingBytesMax } = options;
-    if (pending.size + operations <= pendingOperationsMax && this.#pendingBytes + bytes <= pendingBytesMax) return;
+    if (this.#pendingOperations + operations <= pendingOperationsMax && this.#pendingBytes + bytes <= pendingBytesMax)
+      return;
     throw new NoriError(
       'RESOURCE_EXHAUSTED',
-      `Client queue full: ${pending.size} operations of ${this.#pendingBytes} bytes are pending; ` +
+      `Client queue full: ${this.#pendingOperations} operations of ${this.#pendingBytes} bytes are pending; ` +
         `the limits are ${pendingOperationsMax} (pendingOperationsMax) and ${pendingBytesMax} (pendingBytesMax)`,
     );
   }
 
-  /** @throws NoriError as {@link checkRoom} */
   add(call: PendingCall): void {
-    this.checkRoom(1, call.bytes);
     this.pending.add(call);
+    this.#pendingOperations += call.operations;
     this.#pendingBytes += call.bytes;
   }
 
   /** Returns false if the call had already been removed. */
   remove(call: PendingCall): boolean {
     if (!this.pending.delete(call)) return false;
+    this.#pendingOperations -= call.operations;
     this.#pendingBytes -= call.bytes;
     return true;
   }

@@ -11,17 +11,26 @@ import { RequestLimiter } from './request-limiter.js';
 import { type Failure, isNotApplied } from './response.js';
 import { LATE_MS, StallDetector } from './stall-detector.js';
 
+type Body = Uint8Array<ArrayBuffer>;
+
 /** The RPC that a call performs. */
 export interface Rpc<Result> {
-  readonly method: 'Get' | 'Put' | 'Delete' | 'Scan' | 'Txn';
-  /** The encoded request of a read, or the function that encodes one attempt of a write. */
-  readonly request: Uint8Array<ArrayBuffer> | ((identity: Identity) => Uint8Array<ArrayBuffer>);
+  readonly method: 'Get' | 'Put' | 'Delete' | 'Scan' | 'Txn' | 'Batch';
+  /** The encoded request of a read, the encoder of a batch of reads, or that of one attempt of a write. */
+  readonly request: Body | { encode(): Body } | ((identity: Identity) => Body);
   /** For a scan: its prefix or lower bound. */
   readonly key: Uint8Array;
   readonly value?: Uint8Array;
   /** See `TxnSender`. */
   readonly queuedMs?: number;
   readonly decode: (result: Uint8Array) => Result;
+}
+
+/** The failed row of a batch that a call continues. */
+export interface Origin {
+  readonly batch: Call<void>;
+  readonly at: number;
+  readonly failure: Failure;
 }
 
 /** The longest timer, so that a page notices a missed deadline soon after it resumes. */
@@ -42,7 +51,7 @@ const stopwatch = (): (() => number) => {
  *
  * 1. Admit. The context enforces the pending limits, and {@link RequestLimiter} bounds the calls in flight.
  * 2. Route. {@link Failover} chooses an endpoint. Any node forwards the request to the leader.
- * 3. Send one unary request; there is no batching. {@link Handshake} checks the cluster before and after it.
+ * 3. Send one unary request, which may be a batch of operations (batches.ts). {@link Handshake} checks the cluster before and after it.
  * 4. Retry from step 2 after a retryable failure, or when {@link StallDetector} reports the attempt. A stalled attempt
  *    stays in flight, and the first result wins. A refused token is fetched once more before the call gives up.
  *
@@ -56,7 +65,8 @@ const stopwatch = (): (() => number) => {
  */
 export class Call<Result> implements PendingCall {
   readonly promise: Promise<Result>;
-  readonly bytes: number;
+  bytes: number;
+  operations = 1;
   readonly value: Uint8Array | undefined;
   #resolve!: (result: Result) => void;
   #reject!: (error: unknown) => void;
@@ -65,7 +75,7 @@ export class Call<Result> implements PendingCall {
   readonly #traceparent: string;
   readonly #timeoutMs: number;
   readonly #connectRetryMs: number;
-  readonly #elapsedMs = stopwatch();
+  readonly #elapsedMs: () => number;
   readonly #limiter: RequestLimiter;
   readonly #failover: Failover;
   /** The attempts in flight. */
@@ -74,8 +84,10 @@ export class Call<Result> implements PendingCall {
   #backoff: ReturnType<typeof setTimeout> | undefined;
   #isSettled = false;
   #wasLate = false;
-  /** 0 until the write is first sent. */
+  /** 0 until the write is first sent. The rows of a batch have consecutive ones. */
   #sequence = 0;
+  /** The rows whose sequences now belong to calls of their own. */
+  #continued: Set<number> | undefined;
   #firstSentMs = 0;
   /** The attempts that may have applied the write, and the cluster that they were sent to. */
   #ambiguous = 0;
@@ -90,23 +102,62 @@ export class Call<Result> implements PendingCall {
    * @param timeoutMs the caller's timeout for this operation, if any
    * @throws NoriError `RESOURCE_EXHAUSTED` if the client's queue is full
    */
-  constructor(context: CallContext, rpc: Rpc<Result>, timeoutMs: number | undefined, traceparent: string) {
+  constructor(
+    context: CallContext,
+    rpc: Rpc<Result>,
+    timeoutMs: number | undefined,
+    traceparent: string,
+    origin?: Origin,
+  ) {
     this.bytes = rpc.key.length + (rpc.value?.length ?? 0);
+    // A row takes the room that its batch is about to free.
+    if (origin === undefined) context.checkRoom(1, this.bytes);
     context.add(this);
     this.promise = new Promise((resolve, reject) => {
       this.#resolve = resolve;
       this.#reject = reject;
     });
     this.#context = context;
-    this.#limiter = context.isUrgent ? new RequestLimiter() : RequestLimiter.shared();
+    this.#elapsedMs = origin ? origin.batch.#elapsedMs : stopwatch();
+    this.#limiter = origin ? origin.batch.#limiter : context.isUrgent ? new RequestLimiter() : RequestLimiter.shared();
     this.#rpc = rpc;
     this.value = rpc.value;
     this.#traceparent = traceparent;
     this.#failover = new Failover(context.endpoints);
     this.#timeoutMs = timeoutMs ?? context.options.timeoutMs;
     this.#connectRetryMs = timeoutMs ?? context.options.connectRetryMs;
+    if (origin !== undefined) this.#continue(origin);
+    if (this.#isSettled) return;
     this.#watch();
     void this.#run();
+  }
+
+  #continue({ batch, at, failure }: Origin): void {
+    if (batch.#sequence > 0) {
+      (batch.#continued ??= new Set()).add(at);
+      this.#sequence = batch.#sequence + at;
+      this.#firstSentMs = batch.#firstSentMs;
+      this.#clusterId = batch.#clusterId;
+      this.#ambiguous = batch.#ambiguous - Number(isNotApplied(failure));
+    }
+    const { code, message, current } = failure;
+    if (isDefinitive(code))
+      this.fail(code, message, { attempts: batch.#failover.attempts, ...(current && { current }) });
+  }
+
+  /**
+   * Counts a further operation of a batch, before it is sent. Returns false if the call has already settled.
+   *
+   * @throws NoriError `RESOURCE_EXHAUSTED` if the client's queue is full
+   */
+  addRow(bytes: number): boolean {
+    if (this.#isSettled) return false;
+    this.#context.checkRoom(1, bytes);
+    this.#context.remove(this);
+    this.operations++;
+    this.bytes += bytes;
+    this.#context.add(this);
+    return true;
   }
 
   /** Fails the call unless it has settled. A write that may have been applied gets `OUTCOME_UNKNOWN`. */
@@ -115,8 +166,9 @@ export class Call<Result> implements PendingCall {
     // INTERNAL from the only attempt reaches the caller unchanged: that code also means "possibly applied".
     const isUnknown = this.#ambiguous > (code === 'INTERNAL' ? 1 : 0) && !isDefinitive(code);
     const { method, key } = this.#rpc;
-    // The sender of a transaction names its keys.
-    const text = withKeys(message, method === 'Txn' || method === 'Scan' || this.#isEndpointWrong ? [] : [key]);
+    // The sender of a transaction or batch names its keys.
+    const hasOneKey = method === 'Get' || method === 'Put' || method === 'Delete';
+    const text = withKeys(message, hasOneKey && !this.#isEndpointWrong ? [key] : []);
     this.#end();
     this.#reject(
       new NoriError(
@@ -135,7 +187,9 @@ export class Call<Result> implements PendingCall {
   release(): void {
     if (!this.#context.remove(this)) return;
     for (const exchange of this.#inFlight.keys()) exchange.release();
-    if (this.#sequence > 0) this.#context.identity.resolve(this.#sequence);
+    for (let at = 0; this.#sequence > 0 && at < this.operations; at++) {
+      if (!this.#continued?.has(at)) this.#context.identity.resolve(this.#sequence + at);
+    }
   }
 
   #end(): void {
@@ -182,7 +236,7 @@ export class Call<Result> implements PendingCall {
     const failover = this.#failover;
     // Before the limiter, so that a function that hangs holds no slot.
     if (!(await this.#fetchToken()) || this.#isSettled) return;
-    await this.#limiter.acquire(this);
+    await this.#limiter.acquire(this, this.operations);
     this.#failIfOver();
     for (let attempt = 1, isTokenRenewed = false; !this.#isSettled; attempt++) {
       const endpoint = failover.next();
@@ -306,7 +360,7 @@ export class Call<Result> implements PendingCall {
     this.#failIfOver();
     if (this.#isSettled || exchange.isAborted) return undefined;
     if (refusal !== undefined) return refusal;
-    const body = isWrite ? request(this.#identify()) : request;
+    const body = isWrite ? request(this.#identify()) : 'encode' in request ? request.encode() : request;
     const sentMs = performance.now();
     const reply = await exchange.kv(exchange.endpoint, method, body, this.#traceparent);
     if (isWrite && isNotApplied(reply.result)) this.#ambiguous--;
@@ -322,6 +376,7 @@ export class Call<Result> implements PendingCall {
     const isRetry = this.#sequence > 0;
     if (!isRetry) {
       this.#sequence = identity.next();
+      for (let at = 1; at < this.operations; at++) identity.next();
       this.#firstSentMs = nowMs;
     }
     this.#ambiguous++;

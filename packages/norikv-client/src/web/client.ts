@@ -1,4 +1,4 @@
-// The public API of the web client. Each operation is one request to any node, which forwards it to the leader.
+// The public API of the web client. Requests go to any node, which forwards their operations to the leaders.
 import { decodeTxnResponse, type TxnResultFields } from 'norikv-protocol';
 import { AbortRegistry } from '../common/abort-registry.js';
 import { activeTraceparent } from '../common/active-span.js';
@@ -7,7 +7,7 @@ import { checkCall, DELETE, GET, NO_OPTIONS, PUT } from '../common/call-options.
 import { ChangeFeed, type StreamOpener } from '../common/change-feed.js';
 import { checkKeyCount, checkSignal, checkTimeout, toConsistency, toMaxStaleness } from '../common/checks.js';
 import { ClientScope, type Clock } from '../common/client-scope.js';
-import { deleteBatchSize } from '../common/delete-prefix.js';
+import { deletesInFlightMax } from '../common/delete-prefix.js';
 import { invalidArgument, NoriError } from '../common/errors.js';
 import { putKeepingTtl } from '../common/keep-ttl.js';
 import { LockSession } from '../common/lock-session.js';
@@ -26,6 +26,7 @@ import type {
   PutResult,
 } from '../common/types.js';
 import type { UpdateHost } from '../common/update.js';
+import { Batches, type CallSettings } from './batches.js';
 import { Call, type Rpc } from './call.js';
 import { CallContext, type PendingCall } from './call-context.js';
 import { LockCalls } from './lock-calls.js';
@@ -40,9 +41,6 @@ import {
 } from './messages.js';
 import { type NoriClientOptions, resolveOptions } from './options.js';
 import { FetchWatchStream } from './watch-stream.js';
-
-/** Each delete is a request, and its deadline runs while it waits for one of a browser's few connections. */
-const DELETE_BATCH_MAX = 64;
 
 const { getRow, putRow, deleteRow } = unpooledRows;
 const warn = (message: string): void => console.warn(message);
@@ -70,6 +68,7 @@ export class NoriClient extends BaseClient {
   readonly #aborts = new AbortRegistry<PendingCall>((call, reason) =>
     call.fail('CANCELLED', 'The operation was cancelled', {}, reason),
   );
+  readonly #batches = new Batches((...args) => this.#call(...args));
   readonly #locks: LockSession;
   readonly #scope: ClientScope;
 
@@ -99,9 +98,9 @@ export class NoriClient extends BaseClient {
       scanSource: (...args) => this.#pages(...args),
       deleter: (options) => {
         const traceparent = activeTraceparent();
-        return (key) => this.#delete(key, options, traceparent);
+        return (key) => this.#delete(key, options, traceparent, true);
       },
-      deleteBatchSize: deleteBatchSize(DELETE_BATCH_MAX, context.options),
+      deletesInFlightMax: deletesInFlightMax(context.options),
     });
     this.#context = context;
     this.#locks = locks;
@@ -137,10 +136,15 @@ export class NoriClient extends BaseClient {
   }
 
   async #get(given: Bytes, options: AnyFormat<GetOptions>, traceparent: string): Promise<GetResult | undefined> {
-    const { key } = getRow(given);
-    const request = getRequest(key, toConsistency(options.consistency), toMaxStaleness(options));
+    const row = {
+      ...getRow(given),
+      consistency: toConsistency(options.consistency),
+      maxStalenessMs: toMaxStaleness(options),
+    };
+    const { key } = row;
+    const request = getRequest(key, row.consistency, row.maxStalenessMs);
     const decode = (response: Uint8Array) => responses.get(response);
-    const found = await this.#call({ method: 'Get', key, request, decode }, options, traceparent);
+    const found = await this.#batches.send(row, { method: 'Get', key, request, decode }, options, traceparent);
     return found && { ...found, value: new Uint8Array(found.value) };
   }
 
@@ -150,15 +154,26 @@ export class NoriClient extends BaseClient {
     const decode = (response: Uint8Array) => responses.put(response);
     const sent = row.keepTtl
       ? putKeepingTtl(row, (txn) => this.#sendTxn(row.key, txn, true, options, traceparent))
-      : this.#call({ method: 'Put', key: row.key, value: row.value, request, decode }, options, traceparent);
+      : this.#batches.send(
+          row,
+          { method: 'Put', key: row.key, value: row.value, request, decode },
+          options,
+          traceparent,
+        );
     return this.#scope.ownWrites.record(sent, row);
   }
 
-  #delete(key: Bytes, options: DeleteOptions, traceparent: string): Promise<DeleteResult> {
+  #delete(key: Bytes, options: DeleteOptions, traceparent: string, isBulk = false): Promise<DeleteResult> {
     const row = deleteRow(key, options.ifVersion);
     const request = (identity: Identity) => deleteRequest(row, identity);
     const decode = (response: Uint8Array) => responses.delete(response);
-    const sent = this.#call({ method: 'Delete', key: row.key, request, decode }, options, traceparent);
+    const sent = this.#batches.send(
+      row,
+      { method: 'Delete', key: row.key, request, decode },
+      options,
+      traceparent,
+      isBulk,
+    );
     return this.#scope.ownWrites.record(sent, row);
   }
 
@@ -183,7 +198,7 @@ export class NoriClient extends BaseClient {
   ): Promise<TxnResultFields> {
     const request = isWrite ? (identity: Identity) => txnRequest(value, identity) : txnRequest(value, undefined);
     const decode = (response: Uint8Array) => withOwnValues(decodeTxnResponse(response));
-    return this.#call({ method: 'Txn', key, value, request, decode, queuedMs }, options, traceparent, context);
+    return this.#call({ method: 'Txn', key, value, request, decode, queuedMs }, options, traceparent, { context });
   }
 
   #pages(range: ScanRange, timeoutMs: number | undefined, traceparent: string = activeTraceparent()): ScanSource {
@@ -209,7 +224,7 @@ export class NoriClient extends BaseClient {
     rpc: Rpc<Result>,
     { timeoutMs, signal }: OperationOptions,
     traceparent: string,
-    context: CallContext = this.#context,
+    { context = this.#context, origin, onCall }: CallSettings<Result> = {},
   ): Promise<Result> {
     checkSignal(signal);
     if (timeoutMs !== undefined) checkTimeout(timeoutMs);
@@ -217,7 +232,8 @@ export class NoriClient extends BaseClient {
     if (signal?.aborted) {
       throw new NoriError('CANCELLED', 'The operation was cancelled before it was sent', {}, { cause: signal.reason });
     }
-    const call = new Call(context, rpc, timeoutMs, traceparent);
+    const call = new Call(context, rpc, timeoutMs, traceparent, origin);
+    onCall?.(call);
     if (signal === undefined) return call.promise;
     this.#aborts.add(signal, call);
     try {

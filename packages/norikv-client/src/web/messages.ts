@@ -1,6 +1,13 @@
 // Hand-written codecs for the messages of norikv/v1/kv.proto and norikv/v1/types.proto. With protobuf-es the bundle
 // would be several times larger. A property test compares the two.
-import { encodeScanRequest, FieldReader, ScanResponseDecoder } from 'norikv-protocol';
+import {
+  type ErrorCodeName,
+  encodeScanRequest,
+  errorCodeName,
+  FieldReader,
+  OPERATION_KIND,
+  ScanResponseDecoder,
+} from 'norikv-protocol';
 import type { Releases } from '../common/node-version.js';
 import type { ScanPage, ScanRange } from '../common/scan-pages.js';
 import type { DeleteResult, GetResult, Version } from '../common/types.js';
@@ -46,7 +53,7 @@ const scalar = (field: number, value: number | boolean): Piece[] =>
 
 /** Encodes a bytes or message field. Undefined is omitted. */
 const bytes = (field: number, value: Uint8Array | undefined): Piece[] =>
-  value === undefined ? [] : [[(field << 3) | 2, ...varint(value.length)], value];
+  value === undefined ? [] : [[...varint((field << 3) | 2), ...varint(value.length)], value];
 
 const version = (value: Version | undefined): Uint8Array | undefined =>
   value && join([...scalar(1, value.term), ...scalar(2, value.index)]);
@@ -72,6 +79,84 @@ export const putRequest = (row: OperationRow, writer: Identity) =>
 /** A `DeleteRequest`. */
 export const deleteRequest = (row: OperationRow, writer: Identity) =>
   join([...bytes(1, row.key), ...bytes(2, version(row.ifVersion)), ...bytes(3, identity(writer))]);
+
+/** A get, put or delete in a batch. */
+export interface BatchRow extends OperationRow {
+  readonly consistency?: number;
+  readonly maxStalenessMs?: number;
+}
+
+const varints = (field: number, values: readonly number[]): Piece[] =>
+  bytes(field, Uint8Array.from(values.flatMap(varint)));
+
+const littleEndian = (values: readonly number[]): Uint8Array => {
+  const view = new DataView(new ArrayBuffer(8 * values.length));
+  for (const [at, value] of values.entries()) view.setFloat64(8 * at, value, true);
+  return new Uint8Array(view.buffer);
+};
+
+const doubles = (field: number, values: readonly number[]): Piece[] => bytes(field, littleEndian(values));
+
+/** An `OperationFrame` of gets, or of writes, whose sequences count up from that of `writer`. */
+export const batchRequest = (rows: readonly BatchRow[], writer: Identity | undefined) => {
+  const column = (of: (row: BatchRow, at: number) => number | false | undefined): number[] =>
+    rows.map(of).filter((value) => typeof value === 'number');
+  return join([
+    ...varints(
+      2,
+      column(({ kind }) => kind),
+    ),
+    ...rows.flatMap(({ key }) => bytes(3, key)),
+    ...rows.flatMap(({ kind, value }) => bytes(4, kind === OPERATION_KIND.put ? value : undefined)),
+    ...varints(
+      5,
+      column(({ consistency }) => consistency),
+    ),
+    ...(writer === undefined
+      ? []
+      : [
+          ...bytes(7, writer.clientId),
+          ...doubles(
+            8,
+            column((_, at) => writer.sequence + at),
+          ),
+          [(9 << 3) | 1],
+          littleEndian([writer.floor]),
+          ...varints(
+            10,
+            column(() => writer.ageMs),
+          ),
+        ]),
+    ...varints(
+      11,
+      column(({ ttlMs }, at) => ttlMs > 0 && at),
+    ),
+    ...doubles(
+      12,
+      column(({ ttlMs }) => ttlMs > 0 && ttlMs),
+    ),
+    ...varints(
+      13,
+      column(({ ifAbsent }, at) => ifAbsent && at),
+    ),
+    ...varints(
+      14,
+      column(({ ifVersion }, at) => ifVersion && at),
+    ),
+    ...doubles(
+      15,
+      column(({ ifVersion }) => ifVersion?.term),
+    ),
+    ...doubles(
+      16,
+      column(({ ifVersion }) => ifVersion?.index),
+    ),
+    ...varints(
+      22,
+      column(({ maxStalenessMs }) => maxStalenessMs),
+    ),
+  ]);
+};
 
 /** Completes an encoded `TxnRequest`. A transaction without writes has no identity. */
 export const txnRequest = (txn: Uint8Array, writer: Identity | undefined) =>
@@ -100,6 +185,22 @@ export interface ErrorFields {
   readonly current: Version | undefined;
   readonly retryAfterMs: number;
 }
+
+/** The result of the row at position `at` of a batch. */
+interface RowResult {
+  readonly at: number;
+  readonly failure:
+    | (Omit<ErrorFields, 'code'> & { readonly code: ErrorCodeName; readonly isFromNode: true })
+    | undefined;
+  readonly isFound: boolean;
+  readonly value: Uint8Array;
+  readonly version: Version;
+  readonly expiresAtMs: number;
+}
+
+/** Values of `ResultFrame.statuses`. The protocol's constants would add its generated code to the bundle. */
+const DONE = 0;
+const FAILED = 2;
 
 /** Decodes responses and skips unknown fields. */
 class ResponseReader extends FieldReader {
@@ -164,6 +265,37 @@ class ResponseReader extends FieldReader {
       return field === 1;
     });
     return { deleted: deleted !== 0, version: of };
+  }
+
+  /** Decodes the `ResultFrame` that has one result for each of the rows. */
+  batch(message: Uint8Array, rows: readonly BatchRow[]): RowResult[] {
+    const numbers: number[][] = Array.from({ length: 10 }, () => []);
+    this.#each(message, (field, wire) => {
+      if (field === 1 || field === 4 || field === 8) this.addUint32s(numbers[field]!, wire);
+      else if (field === 5 || field === 6 || field === 9) this.addDoubles(numbers[field]!, wire);
+      else return false;
+      return true;
+    });
+    const [, ids = [], , , term = [], terms = [], indexes = [], , expiryRows = [], expiriesMs = []] = numbers;
+    const [statuses = NO_BYTES] = this.#fields(message, 2);
+    const values = this.#fields(message, 3);
+    const errors = this.#fields(message, 7);
+    const open = new Set(rows.keys());
+    if (ids.length !== rows.length || statuses.length !== rows.length || !ids.every((id) => open.delete(id)))
+      this.fail('does not have one result for each row');
+    const take = (column: Uint8Array[]): Uint8Array => column.shift() ?? this.fail('lacks a value or an error');
+    return ids.map((at, i) => {
+      const error = statuses[i] === FAILED ? this.error(take(errors)) : undefined;
+      const isFound = statuses[i] === DONE;
+      return {
+        at,
+        failure: error && { ...error, code: errorCodeName(error.code), isFromNode: true },
+        isFound,
+        value: isFound && rows[at]!.kind === OPERATION_KIND.get ? take(values) : NO_BYTES,
+        version: { term: terms[i] ?? term[0] ?? 0, index: indexes[i] ?? 0 },
+        expiresAtMs: expiriesMs[expiryRows.indexOf(i)] ?? 0,
+      };
+    });
   }
 
   scan(message: Uint8Array): ScanPage {

@@ -1,4 +1,6 @@
-const CALLS_MAX = 64;
+const SLOTS = 64;
+/** A batch takes a slot for so many operations, so that fewer are in flight than a Raft group keeps outcomes for. */
+const OPERATIONS_PER_SLOT = 14;
 
 /**
  * A FIFO semaphore for the calls in flight. Browsers fail some requests when thousands are started at once, and other
@@ -21,25 +23,36 @@ export class RequestLimiter {
     return RequestLimiter.#latest;
   }
 
-  readonly #running = new Set<object>();
-  readonly #waiting = new Map<object, () => void>();
+  /** The slots of each call. */
+  readonly #running = new Map<object, number>();
+  readonly #waiting = new Map<object, { readonly slots: number; readonly start: () => void }>();
+  #free = SLOTS;
   readonly #tasks = new Map<string, Promise<unknown>>();
 
   /** Resolves when the call may send requests, or never if it is released first. */
-  async acquire(call: object): Promise<void> {
-    if (this.#running.size < CALLS_MAX) this.#running.add(call);
-    else await new Promise<void>((resolve) => this.#waiting.set(call, resolve));
+  acquire(call: object, operations: number): Promise<void> {
+    return new Promise((start) => {
+      this.#waiting.set(call, { slots: Math.ceil(operations / OPERATIONS_PER_SLOT), start });
+      this.#admit();
+    });
   }
 
-  /** Frees the call's slot, or its place in the queue. */
+  /** Frees the call's slots, or its place in the queue. */
   release(call: object): void {
     this.#waiting.delete(call);
-    if (!this.#running.delete(call)) return;
-    const [next] = this.#waiting;
-    if (next === undefined) return;
-    this.#waiting.delete(next[0]);
-    this.#running.add(next[0]);
-    next[1]();
+    this.#free += this.#running.get(call) ?? 0;
+    this.#running.delete(call);
+    this.#admit();
+  }
+
+  #admit(): void {
+    for (const [call, { slots, start }] of this.#waiting) {
+      if (slots > this.#free) return;
+      this.#waiting.delete(call);
+      this.#running.set(call, slots);
+      this.#free -= slots;
+      start();
+    }
   }
 
   /** Runs `task` unless `isDone`. It first waits for a running task of that name, which may make this one needless. */

@@ -13,11 +13,16 @@ import {
   frameMessage,
   GetRequestSchema,
   GetResponseSchema,
+  OPERATION_KIND,
+  OperationFrameSchema,
+  OperationReader,
   PutRequestSchema,
   PutResponseSchema,
   REVISION_HEADER,
+  ResultFrameBuilder,
   ScanRequestSchema,
   ScanResponseSchema,
+  validateOperationFrame,
   WatchClusterResponseSchema,
   type WriteIdentity,
 } from 'norikv-protocol';
@@ -77,7 +82,11 @@ export class FakeWeb {
   readonly #outcomes = new Map<string, () => Response>();
   #index = 0;
   /** Replaces the response, unless it returns undefined. `serve` applies the request. */
-  on: ((request: WebRequest, serve: () => Response) => Response | Promise<Response> | undefined) | undefined;
+  on:
+    | ((request: WebRequest, serve: () => Response | Promise<Response>) => Response | Promise<Response> | undefined)
+    | undefined;
+  /** May fail a row of a batch, before or after it calls `serve`. */
+  onRow: ((key: string, serve: () => void) => ErrorCodeName | undefined) | undefined;
   running = 0;
   runningMax = 0;
 
@@ -106,9 +115,10 @@ export class FakeWeb {
         if (method === 'WatchCluster') return firstView(this.release);
         if (method === 'Check') return new Response(new Uint8Array([8, 1]), { headers: PROTO });
         if (![undefined, CLUSTER_ID_ANY, clusterId].includes(named)) return refusal('UNAVAILABLE');
+        if (method === 'Batch') return this.#batch(body);
         return this.#once(request, () => this.#serve(method!, body));
       };
-      const response = (await this.on?.(request, serve)) ?? serve();
+      const response = (await this.on?.(request, serve)) ?? (await serve());
       const isFromNode = /^application/.test(response.headers.get('content-type') ?? '') && response.status !== 401;
       if (named !== undefined && isFromNode) response.headers.set(CLUSTER_ID_HEADER, clusterId);
       if (named !== undefined && isFromNode && this.release === undefined) response.headers.set(REVISION_HEADER, '4');
@@ -118,7 +128,45 @@ export class FakeWeb {
     }
   };
 
-  #once({ identity }: WebRequest, apply: () => Response): Response {
+  /** Serves each row like a request of its own, and responds in reverse order. */
+  async #batch(body: Uint8Array): Promise<Response> {
+    const frame = fromBinary(OperationFrameSchema, body);
+    if (validateOperationFrame(frame) !== undefined) return refusal('INVALID_ARGUMENT');
+    const rows = new OperationReader();
+    const served: { id: number; kind: number; response: Response }[] = [];
+    for (rows.reset(frame); rows.next(); ) {
+      const { id, kind, key, value, ifAbsent, sequence } = rows;
+      const identity = sequence > 0 ? ({ clientId: frame.clientId, sequence } as never) : undefined;
+      const method = { [OPERATION_KIND.get]: 'Get', [OPERATION_KIND.put]: 'Put' }[kind] ?? 'Delete';
+      // The key is the first field of all three requests.
+      const request = toBinary(
+        PutRequestSchema,
+        create(PutRequestSchema, { key, ...(method === 'Put' && { value, ifAbsent }) }),
+      );
+      const serve = () => this.#once({ identity }, () => this.#serve(method, request));
+      const code = this.onRow?.(Buffer.from(key).toString(), serve);
+      served.unshift({ id, kind, response: code ? refusal(code) : serve() });
+    }
+    const results = new ResultFrameBuilder();
+    for (const { id, kind, response } of served) {
+      if (!response.ok) {
+        results.failed(
+          id,
+          fromBinary(ErrorDetailSchema, Buffer.from((await response.json()).details[0].value, 'base64')),
+        );
+        continue;
+      }
+      const schema = { [OPERATION_KIND.get]: GetResponseSchema, [OPERATION_KIND.put]: PutResponseSchema }[kind];
+      const message = fromBinary(schema ?? DeleteResponseSchema, new Uint8Array(await response.arrayBuffer()));
+      const index = Number(message.version?.index);
+      if (kind !== OPERATION_KIND.get) results.written(id, 1, index, message.deleted ?? true);
+      else if (message.found) results.value(id, message.value, 1, index);
+      else results.absent(id);
+    }
+    return new Response(results.take().subarray(5), { headers: PROTO });
+  }
+
+  #once({ identity }: Pick<WebRequest, 'identity'>, apply: () => Response): Response {
     if (identity === undefined) return apply();
     const key = `${Buffer.from(identity.clientId).toString('hex')} ${identity.sequence}`;
     const known = this.#outcomes.get(key);

@@ -67,7 +67,7 @@ test('puts, gets and deletes values', async () => {
   expect(await db.get('a')).toBeUndefined();
 });
 
-test('scans many pages and reads many keys in order, with bounded concurrency', async () => {
+test('scans many pages and reads many keys in order, in few requests', async () => {
   const { web, db } = await start(undefined, { timeoutMs: 100_000 });
   const keys = Array.from({ length: 1100 }, (_, i) => `key ${10_000 + i}`);
   await Promise.all(keys.map((key) => db.put(key, key)));
@@ -81,7 +81,7 @@ test('scans many pages and reads many keys in order, with bounded concurrency', 
   expect(found).toEqual(keys);
   const values = await db.getMany(['no such key', ...keys], { snapshot: false });
   expect(values.map((each) => each && new TextDecoder().decode(each.value))).toEqual([undefined, ...keys]);
-  expect(web.runningMax).toBe(64);
+  expect(web.methods.filter((method) => method === 'Batch')).toHaveLength(10);
 });
 
 test('rejects invalid arguments by name without sending a request', async () => {
@@ -311,7 +311,7 @@ describe('proxies', () => {
 describe('edge functions, where one client serves many requests,', () => {
   test('do not queue behind the calls of other requests', async () => {
     const { web, db } = await start(silence);
-    const others = Promise.allSettled(Array.from({ length: 100 }, () => db.get('a')));
+    const others = Promise.allSettled(Array.from({ length: 100 }, (_, i) => db.get('a', { timeoutMs: 5000 + i })));
     await vi.advanceTimersByTimeAsync(0);
     expect(web.running).toBe(64);
     web.on = undefined;

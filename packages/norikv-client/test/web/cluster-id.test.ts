@@ -110,7 +110,7 @@ describe.each([
       Array.from({ length: 20 }, (_, i) => `key ${i}`),
       { snapshot: false },
     );
-    expect(web.requests).toHaveLength(20 + (release ? 4 : 2));
+    expect(web.requests).toHaveLength(8 + 1 + (release ? 4 : 2));
   });
 });
 

@@ -36,6 +36,9 @@ afterEach(() => {
   vi.useRealTimers();
 });
 
+/** Operations with different signals share no request. */
+const singly = () => ({ signal: new AbortController().signal });
+
 describe('a frozen node', () => {
   test('is left after one unanswered health check, and gets no more requests', async () => {
     const db = await start();
@@ -70,7 +73,7 @@ describe('a frozen node', () => {
     };
     const db = await start({ fetch: pooled });
     web.on = freeze(A);
-    const all = Promise.all(Array.from({ length: 200 }, (_, i) => db.put(`key ${i}`, '')));
+    const all = Promise.all(Array.from({ length: 200 }, (_, i) => db.put(`key ${i}`, '', singly())));
     expect(await timed(all)).toMatchObject({ code: 'OK', ms: 600 });
   });
 
@@ -335,7 +338,7 @@ describe('the queue', () => {
   test('starts no request for a call whose deadline passed while it waited', async () => {
     const db = await NoriClient.connect({ endpoints: A, timeoutMs: 50, fetch: web.fetch });
     web.on = silence;
-    const all = Promise.allSettled(Array.from({ length: 500 }, () => db.put('a', '1')));
+    const all = Promise.allSettled(Array.from({ length: 500 }, () => db.put('a', '1', singly())));
     await vi.advanceTimersByTimeAsync(50);
     await all;
     expect(web.requests.length).toBeLessThan(100);
@@ -346,10 +349,7 @@ describe('the queue', () => {
     web.on = silence;
     const aborter = new AbortController();
     const all = Promise.allSettled([
-      db.getMany(
-        Array.from({ length: 64 }, () => 'a'),
-        { snapshot: false },
-      ),
+      Promise.all(Array.from({ length: 64 }, () => db.get('a', singly()))),
       db.put('a', '1', { signal: aborter.signal }),
       db.put('a', '1', { timeoutMs: 50 }),
       db.put('a', '1'),
@@ -377,7 +377,7 @@ describe('an overloaded node', () => {
     const copiesOf = async (count: number) => {
       web.requests.length = 0;
       web.on = (request) => (request.method === 'Put' ? silence(request) : undefined);
-      await timed(Promise.allSettled(Array.from({ length: count }, () => db.put('k', ''))));
+      await timed(Promise.allSettled(Array.from({ length: count }, () => db.put('k', '', singly()))));
       return writes().length - count;
     };
     expect([await copiesOf(64), await copiesOf(2)]).toEqual([128, 0]);

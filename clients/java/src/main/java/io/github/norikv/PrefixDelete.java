@@ -10,7 +10,7 @@ import java.util.List;
 /** Scans the keys of a prefix, and deletes them in batches. It does not prefetch, so no request outlives a failure. */
 final class PrefixDelete {
   /** A Raft group keeps 1,024 outcomes per client for retries, and other callers need some. */
-  private static final int BATCH_KEYS = 256;
+  private static final int BATCH_KEYS = 768;
 
   private final Session session;
   private final long timeoutMs;

@@ -31,6 +31,7 @@ PHRASES = {
     r"\bAcquiring\[(\w+)\]": r"\1",
     r"\bAcquiring\(": "(",
     r"TxWrites\[Buffered\]": "TxWrites[None]",
+    r"Buffered\(True\)": "True  # type: ignore[assignment]",
     r" +value = value if inspect\.isawaitable.*\n": "",
     "``async with": "``with",
     ", and may be a coroutine function": "",

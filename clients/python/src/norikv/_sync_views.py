@@ -2,7 +2,7 @@
 """The snapshots and transactions of the blocking client."""
 
 from collections.abc import Callable, Iterable, Iterator
-from typing import Any, Literal, Optional, Protocol, Union, cast, overload
+from typing import Any, Literal, Optional, Protocol, Union, overload
 
 from ._arguments import OMITTED, to_flag, to_key
 from ._options import explained
@@ -216,7 +216,7 @@ class Transaction(_Reader, TxWrites[None]):
 
     _view: Run
     _buffered = None
-    _touched = cast(None, True)
+    _touched = True  # type: ignore[assignment]
 
     @explained
     def get(self, key: Bytes, *, with_expiry: bool = False, timeout: Optional[Seconds] = None) -> Optional[Entry]:

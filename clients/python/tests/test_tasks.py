@@ -112,6 +112,14 @@ class FeedTest(TaskTest):
         expected = [([], "c", True, False), ([], "c", True, True), (["delete", "touch"], "c", True, False)]
         self.assertEqual(self.batches(), expected)
 
+    def test_a_consumer_that_keeps_up_does_not_wake_the_scheduler(self) -> None:
+        self.start().send(cursor="c", **changes(1))
+        self.run_for()
+        self.scheduler.wake_thread = wake = mock.Mock()
+        self.assertIsNotNone(self.feed.take())
+        self.scheduler.add(self.feed)
+        wake.assert_not_called()
+
     def test_an_interruption_is_reported_once_and_the_initial_state_starts_over(self) -> None:
         self.start(initial=True).send(reset=True, **changes(1))
         self.assertEqual(self.batches(), [(["put"], None, False, True)])

@@ -111,12 +111,14 @@ def _selected(name: str, one: Bytes, plural: str, several: Iterable[Bytes]) -> l
 
 def read_batch(response: Any) -> WatchBatch:
     """Converts a ``WatchResponse``. Skips changes of unknown kinds."""
-    columns = (response.kinds, response.keys, response.values, response.terms, response.indexes)
-    if any(len(column) != len(response.kinds) for column in (*columns, response.expiries_ms or response.kinds)):
+    # Iterating over a repeated field ends with an exception, which costs more than a slice.
+    kinds, expiries_ms = response.kinds, response.expiries_ms[:]
+    columns = (kinds, response.keys[:], response.values[:], response.terms[:], response.indexes[:])
+    if set(map(len, columns)) != {len(expiries_ms or kinds)}:
         raise error("INTERNAL", "The node sent a watch response whose columns differ in length")
     changes = [
         Change(_KINDS[kind], key, value if kind == 1 else None, Version(int(term), int(index)), read_expiry(expiry_ms))
-        for kind, key, value, term, index, expiry_ms in zip(*columns, response.expiries_ms or repeat(0))
+        for kind, key, value, term, index, expiry_ms in zip(*columns, expiries_ms or repeat(0))
         if kind in _KINDS
     ]
     cursor, resume = response.cursor or None, response.resume or None

@@ -72,6 +72,7 @@ class Feed(Task):
         self._deadline = math.inf
         self._batches: deque[_Queued] = deque()
         self._offset = self._interruptions = 0
+        self._awaits_room = False
         self._mismatch_since = math.inf
         self._last: Optional[WatchBatch] = None
         """The latest batch, without its changes and ``reset``."""
@@ -105,7 +106,8 @@ class Feed(Task):
         except IndexError:
             return None
         finally:
-            self.wake()
+            if self._awaits_room:
+                self.wake()
 
     def _is_outdated(self, first: _Queued) -> bool:
         if self.is_ended or first.interruptions != self._interruptions:
@@ -255,12 +257,15 @@ class Feed(Task):
     def _wait_for_room(self) -> Generator[float, None, bool]:
         """Returns whether the wait was long enough to count as a stall."""
         stalled_at = self.scheduler.clock() + _LAG_MAX
+        # Set before the test, so that a consumer that makes room after it wakes the feed.
+        self._awaits_room = True
         while self._is_full():
             if self.scheduler.clock() >= stalled_at:
                 stalled_at = math.inf
                 if self._last is not None and self._last.synced:
                     self._interrupt()
             yield stalled_at
+        self._awaits_room = False
         return stalled_at == math.inf
 
     def _is_full(self) -> bool:
@@ -290,7 +295,8 @@ class Feed(Task):
             self._queue(self._last._replace(changes=[], synced=False))
 
     def _queue(self, batch: WatchBatch, size: int = 0) -> None:
-        self._last = batch._replace(changes=[], reset=False)
+        _, cursor, synced, _, unreachable_groups, resume, whole = batch
+        self._last = WatchBatch([], cursor, synced, False, unreachable_groups, resume, whole)
         self._batches.append(_Queued(batch, self.scheduler.clock(), self._offset, self._interruptions))
         self._offset += size
         self.notify()

@@ -19,6 +19,21 @@ _status = descriptor_pb2.FileDescriptorProto(name="status.proto", package="googl
 _status.message_type.add(name="Status").field.add(name="details", number=3, type="TYPE_BYTES", label="LABEL_REPEATED")
 _pool.AddSerializedFile(_status.SerializeToString())
 
+# ScanResponse again, with its entries as one message. A parser merges the occurrences of a singular message field, so
+# it collects each field of the entries in a column, and Python needs no wrapper object for each entry and version.
+_columns = descriptor_pb2.FileDescriptorProto(name="columns.proto", package="norikv.columns")
+_field = _columns.message_type.add(name="Versions").field
+_field.add(name="terms", number=1, type="TYPE_UINT64", label="LABEL_REPEATED")
+_field.add(name="indexes", number=2, type="TYPE_UINT64", label="LABEL_REPEATED")
+_field = _columns.message_type.add(name="Entries").field
+_field.add(name="keys", number=1, type="TYPE_BYTES", label="LABEL_REPEATED")
+_field.add(name="values", number=2, type="TYPE_BYTES", label="LABEL_REPEATED")
+_field.add(name="versions", number=3, type="TYPE_MESSAGE", type_name=".norikv.columns.Versions", label="LABEL_OPTIONAL")
+_field.add(name="expiries_ms", number=4, type="TYPE_UINT64", label="LABEL_REPEATED")
+_field = _columns.message_type.add(name="ScanResponse").field
+_field.add(name="entries", number=1, type="TYPE_MESSAGE", type_name=".norikv.columns.Entries", label="LABEL_OPTIONAL")
+_pool.AddSerializedFile(_columns.SerializeToString())
+
 
 def _message(name: str, package: str = "norikv.v1") -> Any:
     descriptor = _pool.FindMessageTypeByName(f"{package}.{name}")
@@ -31,6 +46,7 @@ OperationFrame = _message("OperationFrame")
 ResultFrame = _message("ResultFrame")
 ScanRequest = _message("ScanRequest")
 ScanResponse = _message("ScanResponse")
+ScanColumns = _message("ScanResponse", "norikv.columns")
 TxnRequest = _message("TxnRequest")
 TxnResponse = _message("TxnResponse")
 WatchRequest = _message("WatchRequest")

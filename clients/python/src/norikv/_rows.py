@@ -1,5 +1,7 @@
 """The rows of a frame. Each is validated and encoded on creation, so that invalid arguments fail at the call site."""
 
+from collections.abc import Iterable
+from itertools import repeat
 from typing import Any, Optional, Protocol, Union
 
 from ._arguments import (
@@ -19,7 +21,7 @@ from ._arguments import (
     to_version,
 )
 from ._errors import InvalidArgumentError, NoriError, error, with_keys
-from ._messages import ScanRequest, ScanResponse
+from ._messages import ScanColumns, ScanRequest, ScanResponse
 from ._options import explained
 from ._types import INTEGER_MAX, Bytes, Consistency, Deletion, Entry, KeyEntry, Seconds, Version, VersionLike, quoted
 
@@ -225,16 +227,29 @@ class Scan:
 
     def read(self, _found: bool, value: bytes, _version: Version, _expiry_ms: float) -> Union[ScanPage, NoriError]:
         response = ScanResponse.FromString(value)
-        if self.keys_only:
-            page = ScanPage(KeyEntry(entry.key, read_expiry(entry.expires_at_ms)) for entry in response.entries)
-        else:
-            page = ScanPage(read_entry(entry.key, entry) for entry in response.entries)
+        page = ScanPage(self._entries(response, ScanColumns.FromString(value).entries))
         page.key_count = response.count + len(page)
         page.next_token = response.next_token
         if response.HasField("covered"):
             page.covered = {"start": response.covered.start, "end": response.covered.end}
             page.view = response.view
         return page
+
+    def _entries(self, response: Any, columns: Any) -> Iterable[Union[Entry, KeyEntry]]:
+        """Zips the columns, which runs no Python code for an entry. A field that some entry omits misaligns them."""
+        keys, values, versions = columns.keys, columns.values, columns.versions
+        if self.keys_only:
+            if columns.expiries_ms:
+                return (KeyEntry(entry.key, read_expiry(entry.expires_at_ms)) for entry in response.entries)
+            return _tuples(KeyEntry, keys[:], repeat(None))
+        is_aligned = len(response.entries) == len(keys) == len(values) == len(versions.terms) == len(versions.indexes)
+        if columns.expiries_ms or not is_aligned:
+            return (read_entry(entry.key, entry) for entry in response.entries)
+        return _tuples(Entry, keys[:], values[:], _tuples(Version, versions.terms[:], versions.indexes[:]))
+
+
+def _tuples(kind: type[Any], *columns: Iterable[Any]) -> Iterable[Any]:
+    return map(tuple.__new__, repeat(kind), zip(*columns))
 
 
 def scan_request(

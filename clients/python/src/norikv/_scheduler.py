@@ -83,7 +83,7 @@ class Scheduler:
 
     def add(self, task: Task) -> None:
         """Starts a task, unless it has been started."""
-        if not task.is_ended:
+        if not task.is_ended and task not in self._due:
             self.tasks.setdefault(task, task.run())
             self.wake(task)
         if self._is_closed:

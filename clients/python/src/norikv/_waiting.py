@@ -2,8 +2,11 @@
 
 import asyncio
 import contextlib
+import functools
 import math
 import time
+import weakref
+from collections import deque
 from collections.abc import Callable, Coroutine, Generator
 from typing import Any, Optional, TypeVar
 
@@ -34,30 +37,63 @@ def wait(notifier: Notifier, condition: Callable[[], bool], deadline: float = ma
         notifier.listeners.discard(signal.set)
 
 
+def _resolve(future: "asyncio.Future[None]") -> None:
+    if not future.done():
+        future.set_result(None)
+
+
+class _Waker:
+    """Resolves futures of one event loop from any thread. A burst shares one wake-up, which costs a system call."""
+
+    def __init__(self) -> None:
+        self._futures: deque[asyncio.Future[None]] = deque()
+        self._is_scheduled = False
+
+    def wake(self, future: "asyncio.Future[None]") -> None:
+        self._futures.append(future)
+        if not self._is_scheduled:
+            self._is_scheduled = True
+            try:
+                future.get_loop().call_soon_threadsafe(self._run)
+            except BaseException as failure:
+                self._is_scheduled = False
+                # The loop may have been closed.
+                if not isinstance(failure, RuntimeError):
+                    raise
+
+    def _run(self) -> None:
+        self._is_scheduled = False
+        while self._futures:
+            _resolve(self._futures.popleft())
+
+
+_WAKERS: "weakref.WeakValueDictionary[asyncio.AbstractEventLoop, _Waker]" = weakref.WeakValueDictionary()
+"""A waker lasts while a task waits, so that it keeps no loop alive."""
+
+
 async def wait_async(notifier: Notifier, condition: Callable[[], bool], deadline: float = math.inf) -> bool:
     """Returns whether the condition became true before the deadline."""
-    loop, event = asyncio.get_running_loop(), asyncio.Event()
-
-    def listener() -> None:
-        # The loop may have been closed.
-        with contextlib.suppress(RuntimeError):
-            loop.call_soon_threadsafe(event.set)
-
-    notifier.listeners.add(listener)
-    try:
-        while not condition():
+    loop = asyncio.get_running_loop()
+    if (waker := _WAKERS.get(loop)) is None:
+        waker = _WAKERS[loop] = _Waker()
+    while True:
+        future: asyncio.Future[None] = loop.create_future()
+        listener, timer = functools.partial(waker.wake, future), None
+        notifier.listeners.add(listener)
+        try:
+            if condition():
+                return True
             if (left := deadline - time.monotonic()) <= 0:
                 return False
-            timer = None if left == math.inf else loop.call_later(left, event.set)
-            try:
-                await event.wait()
-            finally:
-                if timer is not None:
-                    timer.cancel()
-            event.clear()
-        return True
-    finally:
-        notifier.listeners.discard(listener)
+            if left != math.inf:
+                timer = loop.call_later(left, _resolve, future)
+            await future
+            if condition():
+                return True
+        finally:
+            notifier.listeners.discard(listener)
+            if timer is not None:
+                timer.cancel()
 
 
 class Acquiring(Coroutine[Any, Any, Resource]):

@@ -14,6 +14,7 @@ from ._dispatcher import Dispatcher
 from ._errors import NoriError, error
 from ._frames import read_error
 from ._messages import ErrorDetail, RpcStatus
+from ._nodes import Node
 from ._operations import Call, Scope
 from ._process import Process, Signal
 from ._scheduler import Scheduler, Steps, Task
@@ -77,14 +78,11 @@ class WatchStreams:
 
     def should_leave(self, link: "_Link") -> bool:
         """Whether the endpoint's stream has been replaced since, or its node is frozen while another is not."""
-        frozen = {node.address: node.health.is_frozen for node in self._dispatcher.nodes.all if node.stream}
-        return self._is_outdated(link) or (frozen.get(link.address, False) and not all(frozen.values()))
-
-    def _replacements(self, address: str) -> int:
-        return next(node.replacements for node in self._dispatcher.nodes.all if node.address == address)
-
-    def _is_outdated(self, link: "_Link") -> bool:
-        return link.replacements != self._replacements(link.address)
+        node = link.node
+        if link.is_outdated():
+            return True
+        is_frozen = bool(node.stream) and node.health.is_frozen
+        return is_frozen and any(other.stream and not other.health.is_frozen for other in self._dispatcher.nodes.all)
 
     def wake_frozen(self) -> None:
         """Wakes the watches that should leave their nodes. Any thread may call it."""
@@ -126,14 +124,14 @@ class WatchStreams:
 
     def open(self, address: str, request: bytes, preparation: Preparation, wake: Callable[[], None]) -> "WatchStream":
         usable = [
-            link for link in self.links if link.address == address and not (link.is_retired or self._is_outdated(link))
+            link for link in self.links if link.address == address and not (link.is_retired or link.is_outdated())
         ]
         wide = [link for link in usable if link.is_wide]
         link = next((link for link in wide + usable if link.has_room()), None) if wide else None
         if link is None:
             channel = self._transport.channel(address, _WINDOW_BYTES if wide else _WIDE_WINDOW_BYTES)
-            link = _Link(self._scheduler, self.links, address, channel, is_wide=not wide)
-            link.replacements = self._replacements(address)
+            node = next(node for node in self._dispatcher.nodes.all if node.address == address)
+            link = _Link(self._scheduler, self.links, node, channel, is_wide=not wide)
             self._process.fit_thread_pool()
             self._scheduler.add(link)
         metadata = (*preparation.metadata, ("norikv-cluster-id", self.cluster_id))
@@ -148,19 +146,23 @@ class WatchStreams:
 class _Link(Task):
     """One connection. It closes when it has had no stream for a while."""
 
-    def __init__(self, scheduler: Scheduler, links: "list[_Link]", address: str, channel: Any, is_wide: bool) -> None:
+    def __init__(self, scheduler: Scheduler, links: "list[_Link]", node: Node, channel: Any, is_wide: bool) -> None:
         super().__init__(scheduler)
-        self.address = address
+        self.node = node
+        self.address = node.address
         self.channel = channel
         self.is_wide = is_wide
         self.streams: set[WatchStream] = set()
         self.is_retired = False
         """It takes no more streams. A new channel has the current CA, and none of gRPC's long backoff."""
-        self.replacements = 0
+        self._replacements = node.replacements
         """How often the endpoint's stream for operations had been replaced when this connection was opened."""
         self.opened_at = scheduler.clock()
         self._links = links
         links.append(self)
+
+    def is_outdated(self) -> bool:
+        return self._replacements != self.node.replacements
 
     def has_room(self) -> bool:
         return len(self.streams) < (_WIDE_STREAMS_MAX if self.is_wide else _STREAMS_MAX)

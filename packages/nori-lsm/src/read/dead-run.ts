@@ -2,9 +2,9 @@ import type { Clock } from 'nori-io';
 import { compareKeys, compareRange, copyBytes } from '../base/bytes.js';
 import type { KeyRange } from '../base/key-range.js';
 import type { VersionSet } from '../manifest/version-set.js';
+import type { Memtable } from '../memtable/memtable.js';
 import { MemtableIterator } from '../memtable/memtable-iterator.js';
 import type { DeadSpans, Moment } from './dead-spans.js';
-import type { ReadState } from './reader.js';
 
 /** A few dead entries between live keys are normal, and cheaper to step over than to look up. */
 const FREE_ENTRIES = 2;
@@ -17,7 +17,7 @@ const SEARCHED_MAX = 4 * PART_ENTRIES_MAX;
 /** The database's current state, and the cursor's view of it. */
 export interface DeadRunContext {
   readonly spans: DeadSpans;
-  readonly state: Readonly<ReadState>;
+  readonly state: { readonly active: Memtable; readonly sealed: readonly Memtable[] };
   readonly versions: VersionSet;
   readonly seq: number;
   /** The cursor need not stop at the tombstones up to here. */

@@ -117,7 +117,6 @@ test('every way of reading an iterator yields while it skips deleted entries', a
   const db = await filled(50_000);
   const keys = await db.keys().all();
   const last = [keys.at(-1)!, await db.get(keys.at(-1)!)];
-  await db.batch(keys.slice(0, -1).map((key) => ({ type: 'del', key })));
   const found: unknown[] = [];
   const ways: (() => Promise<unknown>)[] = [
     async () => {
@@ -127,7 +126,11 @@ test('every way of reading an iterator yields while it skips deleted entries', a
     async () => found.push(...(await db.iterator().nextv(5))),
     async () => found.push(...(await db.iterator({ signal: new AbortController().signal }).all())),
   ];
-  for (const way of ways) expect(await turnsIn(way)).toBeGreaterThan(0);
+  for (const way of ways) {
+    // An iterator seeks past the entries that an earlier one has skipped, unless they were written again.
+    await db.batch(keys.slice(0, -1).map((key) => ({ type: 'del', key })));
+    expect(await turnsIn(way)).toBeGreaterThan(0);
+  }
   expect(found).toEqual(ways.map(() => last));
   await db.close();
 });

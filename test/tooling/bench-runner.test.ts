@@ -8,7 +8,7 @@ import { ROWS } from '../../bench/src/publish/rows.mjs';
 import { RUNS } from '../../bench/src/publish/runs.mjs';
 import { parseCommand } from '../../bench/src/runner/arguments.mjs';
 import { inRounds } from '../../bench/src/runner/compare.mjs';
-import { cellsOf } from '../../bench/src/runner/report.mjs';
+import { cellsOf, worstFirst } from '../../bench/src/runner/report.mjs';
 import { judge, rateRow, versus, zeroRow } from '../../bench/src/runner/rows.mjs';
 import { runWorkloads } from '../../bench/src/runner/run.mjs';
 import { SUITES } from '../../bench/src/suites/all.mjs';
@@ -90,6 +90,13 @@ test('the runs of publish measure every published row', () => {
   expect(ROWS.filter(({ suite, workload, figure }) => !measured.includes(`${suite} ${workload} ${figure}`))).toEqual(
     [],
   );
+});
+
+test('the ranking begins with the highest cost beside its reference, for times and for rates', () => {
+  const result = (id, row, own, reference) => ({ id, row, runs: { nori: rates(own), reference: rates(reference) } });
+  const time = { ...rateRow('time'), smallerIsBetter: true };
+  const results = [result('a', time, 200, 100), result('b', time, 5, 1), result('c', rateRow('rate'), 1, 3)];
+  expect(worstFirst(results, {}).match(/^\| \w /gm)).toEqual(['| b ', '| c ', '| a ']);
 });
 
 test('a failed workload is printed and saved before the next one runs', async () => {

@@ -21,11 +21,15 @@ const build = async (name, source, module = '../go') => {
 let generator;
 let etcd;
 let hashicorp;
+let driver;
 
 /** Resolves to the path of the load generator, or rejects with the reason why it cannot be built. */
 export const goClient = () => (generator ??= build('generator', './generator'));
 
-/** The same for the etcd server. The variable `BENCH_ETCD` names another binary. */
+/** @type {() => Promise<string>} The SDK's conformance driver. Its own build is not optimized. */
+export const goDriver = () => (driver ??= build('driver', '.', '../../../clients/go/conformance'));
+
+/** The etcd server. The variable `BENCH_ETCD` names another binary. */
 export const etcdServer = async () => process.env.BENCH_ETCD || (etcd ??= build('etcd', 'go.etcd.io/etcd/server/v3'));
 
 export const etcdVersion = async () => /Version: (\S+)/.exec((await run(await etcdServer(), ['--version'])).stdout)[1];

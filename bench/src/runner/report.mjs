@@ -39,6 +39,16 @@ export const cellsOf = (row, runs, plan) => {
   ];
 };
 
+/** @type {(results: { id: string, row: any, runs: import('./rows.mjs').Runs }[], plan: any) => string} */
+export const worstFirst = (results, plan) => {
+  const costOf = ({ row, runs }) => {
+    const [{ ratio }] = Object.values(judge(row, runs, plan).ratios);
+    return row.smallerIsBetter ? ratio : 1 / ratio;
+  };
+  const sorted = results.toSorted((a, b) => costOf(b) - costOf(a));
+  return [HEADER, ...sorted.map(({ id, row, runs }) => line([id, ...cellsOf(row, runs, plan)]))].join('\n');
+};
+
 /** @type {(results: any[]) => string} The median of each number, and the distinct values of other fields. */
 const describe = (results) =>
   [...new Set(results.flatMap(Object.keys))]

@@ -29,6 +29,7 @@ import { MANY_GROUPS } from './peers.mjs';
  * @property {() => void} [after]
  * @property {boolean} [sharesServers] keeps the servers of the preceding workload; see ../cluster/variants.mjs
  * @property {boolean} [takesSettings] supports `--node`, `--own` and `--root`, which the variant `other` implies
+ * @property {boolean} [isRanked] its rows are listed again at the end, by their ratio to the second variant
  * @property {boolean} [isOptIn] runs only if it is named
  *
  * @typedef {{ about: string, full: Plan, quick: Plan, workloads: Workload[] }} Suite `quick` overrides parts of `full`.

@@ -9,7 +9,7 @@ import { inRounds } from './compare.mjs';
 import { describeMachine } from './machine.mjs';
 import { PEERS, PROBES } from './peers.mjs';
 import { describeProfiles } from './profile.mjs';
-import { cellsOf, defaultNotes, HEADER, line, machineLine } from './report.mjs';
+import { cellsOf, defaultNotes, HEADER, line, machineLine, worstFirst } from './report.mjs';
 
 /**
  * @typedef {import('./arguments.mjs').Command} Command
@@ -64,6 +64,7 @@ export const profile = async ({ workloads: [workload], plan }, print) => {
 export const runWorkloads = async ({ name, args, workloads, plan }, { peers, ...setup }, print) => {
   const canRun = (variant) => (variant === 'other' ? plan.other : !PEERS.includes(variant) || peers.includes(variant));
   const notes = [];
+  const ranked = [];
   let hasFailed = false;
   mkdirSync(dirname(plan.out), { recursive: true });
   print(HEADER);
@@ -75,6 +76,7 @@ export const runWorkloads = async ({ name, args, workloads, plan }, { peers, ...
       if (!workload.sharesServers) await closeClusters();
       record.runs = await measure(workload, { ...plan, variants: variants.filter(canRun) });
       for (const row of rows) print(line([id, ...cellsOf(row, record.runs, plan)]));
+      if (workload.isRanked) ranked.push(...rows.map((row) => ({ id, row, runs: record.runs })));
       notes.push(...notesOf(record.runs).map((note) => `- ${id}, ${note}`));
     } catch (error) {
       hasFailed = true;
@@ -86,6 +88,7 @@ export const runWorkloads = async ({ name, args, workloads, plan }, { peers, ...
     workload.after?.();
   }
   await closeClusters();
+  if (ranked.length > 0) print(`\nWorst first:\n\n${worstFirst(ranked, plan)}`);
   print(`\n${notes.join('\n')}\n`);
   return !hasFailed;
 };

@@ -4,42 +4,13 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { openNori } from '../cluster/nori-cluster.mjs';
 import { stopServers } from '../cluster/servers.mjs';
 import { inEmptyDirectory } from '../storage/directories.mjs';
-import { prepare, startProgram } from './programs.mjs';
-
-const javaScript = (entry) => [process.execPath, 'test/clients/node-driver.mjs', entry];
-const python = (client) => ['clients/python/.venv/bin/python', 'clients/python/conformance.py', client];
-
-const DRIVERS = {
-  'Node.js': javaScript('index'),
-  web: javaScript('web'),
-  'Python, threads': python('threads'),
-  'Python, asyncio': python('asyncio'),
-  Go: ['clients/go/dist/conformance'],
-  Java: ['java', '@clients/java/target/driver.args'],
-};
+import { base64, DRIVERS, startDriver } from './drivers.mjs';
+import { prepare } from './programs.mjs';
 
 /** Each caller pauses for up to twice this time, so that six clients and three nodes do not saturate the machine. */
 const MEAN_PAUSE_MS = 1000;
 const HEALTHY_MS = 3000;
 const FROZEN_MS = 6000;
-
-const base64 = (text) => Buffer.from(text).toString('base64');
-
-const startDriver = (name, command, endpoints) => {
-  const waiting = new Map();
-  let lastId = 0;
-  const onLine = (line) => {
-    const response = JSON.parse(line);
-    waiting.get(response.id)(response);
-    waiting.delete(response.id);
-  };
-  const program = startProgram(name, [...command, ...endpoints], onLine, { PYTHONPATH: 'clients/python/src' });
-  return (request) => {
-    const response = new Promise((resolve) => waiting.set(++lastId, resolve));
-    program.send(JSON.stringify({ id: lastId, ...request }));
-    return Promise.race([response, program.failure]);
-  };
-};
 
 /** Sends puts and gets of random keys until `endMs`. @returns `{ calls, failed, slowestMs }` */
 const runCallers = async (send, { callers, keys }, endMs) => {

@@ -13,6 +13,7 @@ import { embedding } from './embedding.mjs';
 import { encryption } from './encryption.mjs';
 import { everyday } from './everyday.mjs';
 import { failover } from './failover.mjs';
+import { features } from './features.mjs';
 import { grpc } from './grpc.mjs';
 import { oneCore } from './one-core.mjs';
 import { overload } from './overload.mjs';
@@ -31,6 +32,7 @@ import { ycsb } from './ycsb.mjs';
 /** @type {Record<string, import('../runner/rows.mjs').Suite>} */
 export const SUITES = {
   everyday,
+  features,
   clients,
   cluster,
   failover,

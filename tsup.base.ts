@@ -25,7 +25,6 @@ const PATHS = {
 /**
  * @param entries the package's entry points, by the name of the built file
  * @param programs executables: ES modules only, without declarations
- * @param threads worker scripts, built as CommonJS, which loads in half the time
  * @param ownTypes emits separate declarations for ES modules and CommonJS. Only for packages that export types of a
  * dependency that does so. Elsewhere a class is one type, and can be passed between the two module systems.
  * @param inlined modules of other packages that are built into this one, with the paths of their sources
@@ -36,7 +35,6 @@ export const library = (
   entries: Entries,
   {
     programs = {} as Entries,
-    threads = {} as Entries,
     ownTypes = false,
     inlined = {} as Entries,
     buildsIn = false,
@@ -58,7 +56,7 @@ export const library = (
   const [code, declarations]: [Options, Options] = [
     {
       ...common,
-      entry: { ...entries, ...programs, ...threads },
+      entry: { ...entries, ...programs },
       format: 'esm',
       sourcemap: true,
       clean: true,
@@ -77,7 +75,7 @@ export const library = (
       },
       onSuccess: async () => {
         if (buildsIn) writeNotices(DIST);
-        await writeCommonJs(DIST, names, { sourcemap: true, threads: Object.keys(threads) });
+        await writeCommonJs(DIST, names, { sourcemap: true });
         if (NORI_DECLARATIONS !== '0') await shareDeclarations();
       },
     },

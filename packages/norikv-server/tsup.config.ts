@@ -8,7 +8,6 @@ export default library(
       'lock-watchdog': 'src/cli/lock/watchdog-main.ts',
       'bench-generator': 'src/cli/bench/generator-main.ts',
     },
-    threads: { 'test-node': 'src/testing/node-thread.ts', 'test-certificates': 'src/testing/certificates-thread.ts' },
     buildsIn: true,
     inlined: {
       // The built protocol would load its dependencies file by file.

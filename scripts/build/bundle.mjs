@@ -28,11 +28,6 @@ const readJson = (file) => JSON.parse(readFileSync(file, 'utf8'));
 const packageFolders = () => readdirSync(packages).filter((name) => existsSync(join(packages, name, 'package.json')));
 
 const PROTOCOL_FILES = ['proto', 'vectors.json'];
-// The test cluster's worker scripts keep their names.
-const THREADS = {
-  'test-node': 'norikv-server/src/testing/node-thread.ts',
-  'test-certificates': 'norikv-server/src/testing/certificates-thread.ts',
-};
 
 /** The entry points of `norikv` as `{ subpath, file, source }`; `file` is the name in dist/ without its extension. */
 export function entriesOfBundle() {
@@ -84,7 +79,7 @@ export async function bundleRuntime(entries, { outdir = dist, hasChecks = false 
   const { build } = await import('esbuild');
   const { embedLz4 } = await import('./embed-lz4.mjs');
   const { BUILT_IN, connectWithoutFetch, httpWithoutFetch, writeNotices } = await import('./dependencies.mjs');
-  const { buildLauncher } = await import('./launcher.mjs');
+  const { buildPrograms } = await import('./programs.mjs');
   const { buildDashboard } = await import('../../packages/norikv-server/dashboard/build.mjs');
   const programs = {
     cli: 'norikv-server/src/cli/main.ts',
@@ -115,7 +110,7 @@ export async function bundleRuntime(entries, { outdir = dist, hasChecks = false 
     });
   const sources = [
     ...entries.map(({ file, source }) => [file, source]),
-    ...Object.entries({ ...programs, ...THREADS }).map(([file, source]) => [file, join(packages, source)]),
+    ...Object.entries(programs).map(([file, source]) => [file, join(packages, source)]),
   ];
   // The client is built alone. The code that it has in common with the server would be split into dozens of files.
   const isClient = ([, source]) => source.startsWith(join(packages, 'norikv-client'));
@@ -124,7 +119,7 @@ export async function bundleRuntime(entries, { outdir = dist, hasChecks = false 
     sources.filter((each) => !isClient(each)),
     builtClient,
   );
-  await buildLauncher(outdir, { hasChecks });
+  await buildPrograms(outdir, { hasChecks });
   writeNotices(outdir);
   await buildDashboard(outdir);
   for (const name of PROTOCOL_FILES)
@@ -213,7 +208,7 @@ if (import.meta.url === pathToFileURL(process.argv[1]).href) {
     await writeCommonJs(
       dist,
       entries.map(({ file }) => file),
-      { sourcemap: false, threads: Object.keys(THREADS) },
+      { sourcemap: false },
     );
     await declare(entries);
     writeFileSync(marker, `${sources} complete`);

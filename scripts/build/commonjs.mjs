@@ -16,11 +16,11 @@ const INLINED_LICENSES = new URL('../../packages/nori-observe/THIRD-PARTY-NOTICE
  * `import()`, which jest cannot run, becomes `require` in every file that uses it only for chunks and built-in modules.
  * @param {string} dist the folder that holds them
  * @param {readonly string[]} entries the public entry points, without extension
- * @param {{ sourcemap: boolean, threads?: readonly string[] }} options threads: worker scripts
+ * @param {{ sourcemap: boolean }} options
  */
-export async function writeCommonJs(dist, entries, { sourcemap, threads = [] }) {
+export async function writeCommonJs(dist, entries, { sourcemap }) {
   // Iterating a Set also visits the items added meanwhile.
-  const files = new Set([...entries, ...threads].map((name) => `${name}.js`));
+  const files = new Set(entries.map((name) => `${name}.js`));
   let hasInlined = false;
   for (const file of files) {
     await build({

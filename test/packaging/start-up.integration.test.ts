@@ -32,9 +32,12 @@ const scriptsOf = async (...args: string[]): Promise<string[]> => {
   return urls.filter((url: string) => url.startsWith('file:'));
 };
 
-test('a command for keys loads three files, and not fetch', async () => {
-  const files = await scriptsOf(join(root, 'packages/norikv-server/bin/norikv.js'), '-o', 'json', 'put', 'k', 'v');
-  expect(files.map((url) => basename(url))).toEqual(['norikv.js', 'launch.cjs', 'keys.cjs']);
+test.each([
+  ['-o json put k v', 'keys.cjs'],
+  ['usage', 'tools.cjs'],
+])('norikv %s loads three files, and not fetch', async (line, program) => {
+  const files = await scriptsOf(join(root, 'packages/norikv-server/bin/norikv.js'), ...line.split(' '));
+  expect(files.map((url) => basename(url))).toEqual(['norikv.js', 'launch.cjs', program]);
 });
 
 test("the client's first call loads a few files, no other package's, and not fetch", async () => {

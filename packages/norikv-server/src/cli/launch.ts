@@ -2,7 +2,7 @@
 // re-executes itself with them, keeping its PID. Where that is not possible, the caller must pass the options, as
 // scripts/start.sh, the systemd unit and the container image do.
 //
-// This module is built as CommonJS (scripts/build/launcher.mjs), so it must have no top-level await.
+// This module is built as CommonJS (scripts/build/programs.mjs), so it must have no top-level await.
 
 import { createRequire } from 'node:module';
 import { hasMemoryOptions, memoryEnvironment, memoryOptions } from '../adapters/process/memory-options.js';
@@ -10,7 +10,7 @@ import { nodePoolVariables, startThreadPool } from '../adapters/process/thread-p
 import { machineMemory } from '../config/machine-memory.js';
 import { enableCompileCache } from './compile-cache.js';
 import { isHangupIgnored } from './hangup.js';
-import { namesKeyCommand } from './peek-command.js';
+import { smallProgramOf } from './peek-command.js';
 import { asksForWorkers, mayNeedDescriptor } from './peek-settings.js';
 
 /** Available from Node.js 22.15. */
@@ -48,6 +48,7 @@ if (process.argv[2] === 'start' || process.argv[2] === 'cluster') {
 }
 if (process.argv[2] === 'start') startThreadPool(asksForWorkers(process.argv, process.env));
 enableCompileCache();
-// Bundlers inline neither program, so that it is loaded only after the re-execution.
-if (namesKeyCommand(process.argv.slice(2))) createRequire(import.meta.url)('./keys.cjs');
-else void import(new URL('cli.js', import.meta.url).href);
+const smallProgram = smallProgramOf(process.argv.slice(2));
+// Computed names keep bundlers from inlining the programs, so that one is loaded only after the re-execution.
+if (smallProgram === undefined) void import(new URL('cli.js', import.meta.url).href);
+else createRequire(import.meta.url)(smallProgram);

@@ -5,11 +5,8 @@ import { TestClusterError } from './test-cluster-error.js';
 
 type Script = 'test-node' | 'test-certificates';
 
-/**
- * Replaces the process's options, because the hooks and loaders of a test runner only slow a thread down. The flag
- * makes Node.js choose the CommonJS build of dual packages, which loads twice as fast. Deno refuses it.
- */
-const THREAD_OPTIONS = 'deno' in process.versions ? [] : ['--no-experimental-require-module'];
+/** Replaces the process's options, because the hooks and loaders of a test runner only slow a thread down. */
+const THREAD_OPTIONS: readonly string[] = [];
 
 /**
  * A thread's script is beside this module in a build, and in dist/ when this module runs from source.

@@ -4,20 +4,24 @@ import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { compileCacheDir } from '../../src/cli/compile-cache.js';
 import { keyCommands } from '../../src/cli/key-commands.js';
-import { namesKeyCommand } from '../../src/cli/peek-command.js';
+import { smallProgramOf } from '../../src/cli/peek-command.js';
 import { buildProgram } from '../../src/cli/program.js';
+import { toolCommands } from '../../src/cli/tool-commands.js';
 
-test('the launcher selects the small program for exactly its commands, after any global option', () => {
+const names = (commands: readonly { name(): string }[]) => commands.map((each) => each.name());
+
+test('the launcher selects each small program for exactly its commands, after any global option', () => {
   const { commands, options } = buildProgram();
   const prefixes = options
     .filter(({ required }) => required)
     .flatMap(({ long, short }) => [[long!, 'get'], [`${long}=get`], [short ?? long!, 'status']]);
   for (const prefix of [[], ...prefixes, prefixes.flat()]) {
-    const selected = commands.map((each) => each.name()).filter((name) => namesKeyCommand([...prefix, name, 'get']));
-    expect(selected).toEqual(keyCommands().map((each) => each.name()));
+    const selected = (file: string) =>
+      names(commands).filter((name) => smallProgramOf([...prefix, name, 'get']) === file);
+    expect([selected('./keys.cjs'), selected('./tools.cjs')]).toEqual([names(keyCommands()), names(toolCommands())]);
   }
   for (const args of [[], ['--help', 'get'], ['help', 'get'], ['--endpoints'], ['gett']])
-    expect(namesKeyCommand(args)).toBe(false);
+    expect(smallProgramOf(args)).toBeUndefined();
 });
 
 test('the compile cache is only in a folder that belongs to the user', () => {

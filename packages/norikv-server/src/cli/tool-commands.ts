@@ -1,0 +1,17 @@
+import type { Command } from 'commander';
+import { checkCommand } from './check.js';
+import { lockCommand } from './lock.js';
+import { statusCommand } from './status.js';
+import { txnCommand } from './txn.js';
+import { usageCommand } from './usage.js';
+import { watchCommand } from './watch.js';
+
+/** The other commands that scripts and monitors run often, and that need no storage engine. See peek-command.ts. */
+export const toolCommands = (): Command[] => [
+  txnCommand(),
+  watchCommand(),
+  lockCommand(),
+  statusCommand(),
+  usageCommand(),
+  checkCommand(),
+];

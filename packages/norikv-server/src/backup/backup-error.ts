@@ -12,6 +12,7 @@
  * - `RESTORE_REFUSED`, `RESTORE_FAILED`: the data directory is in use or not empty; it could not be written.
  * - `RECOVERY_REFUSED`: a recovery would be unsafe or is not needed.
  * - `ARCHIVE_GAP`: the backups lack a part of the log that a history or an undo needs.
+ * - `UNDO_CONFLICT`: another command has begun, continued or ended an undo meanwhile.
  */
 export type BackupErrorCode =
   | 'REPOSITORY_NOT_FOUND'
@@ -22,6 +23,7 @@ export type BackupErrorCode =
   | 'BACKUP_CORRUPT'
   | 'BACKUP_FAILED'
   | 'KEY_MISSING'
+  | 'UNDO_CONFLICT'
   | 'BACKUP_UNENCRYPTED'
   | 'DESTINATION_FULL'
   | 'DESTINATION_DENIED'

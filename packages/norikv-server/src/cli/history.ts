@@ -47,27 +47,36 @@ export const historyCommand = (): Command =>
       await runHistory(flags, key, intervalMs, output);
     });
 
+const checkSelection = ({ all, prefix, client, since, until }: UndoFlags): void => {
+  if (since === undefined) throw usageFailure("required option '--since <WHEN>' not specified");
+  if (all && prefix !== undefined) throw usageFailure('--prefix and --all are mutually exclusive');
+  if (!all && !prefix) throw usageFailure('--prefix is missing; for all keys, use --all');
+  if (until === undefined && client === undefined) {
+    throw usageFailure(
+      'give --until or --client, which `norikv history` shows; `--until latest` undoes the writes of all clients up to the latest backup',
+    );
+  }
+};
+
 export const undoCommand = (): Command =>
   archiveCommand('undo')
     .description('Set keys back to before the writes of a period, and keep all later writes')
     .option('--all', 'all keys, instead of --prefix')
-    .requiredOption('--since <WHEN>', `the first write to undo: ${MOMENTS}`)
+    .option('--since <WHEN>', `the first write to undo: ${MOMENTS}`)
     .option('--until <WHEN>', 'the last write to undo, or `latest`; optional with --client')
     .option('--partial-transactions', 'also undo keys whose transactions cannot be undone as a whole')
     .option('--finish-transactions', 'the same, but only for transactions that are undone in part')
     .option('--include-locks', 'also restore and remove keys that look like locks')
     .option('--allow-gaps', 'proceed although the backups lack a part of the log')
+    .option('--go-back', 'take back the writes of the unfinished undo')
+    .option('--abandon', 'drop the plan of the unfinished undo, and keep the keys as they are')
     .option('--verbose', 'list all keys of the plan, not only the first ten and those that are left')
     .option('-y, --yes', 'apply the plan without asking')
     .action(async (flags: UndoFlags, command: Command) => {
       const session = sessionOptions(command);
-      if (flags.all && flags.prefix !== undefined) throw usageFailure('--prefix and --all are mutually exclusive');
-      if (!flags.all && !flags.prefix) throw usageFailure('--prefix is missing; for all keys, use --all');
-      if (flags.until === undefined && flags.client === undefined) {
-        throw usageFailure(
-          'give --until or --client, which `norikv history` shows; `--until latest` undoes the writes of all clients up to the latest backup',
-        );
-      }
+      if (flags.goBack && flags.abandon) throw usageFailure('--go-back and --abandon are mutually exclusive');
+      const selects = (flags.all ?? flags.prefix ?? flags.client ?? flags.since ?? flags.until) !== undefined;
+      if (selects || !(flags.goBack || flags.abandon)) checkSelection(flags);
       checkPeriod(flags);
       const { runUndo } = await import('./history/run-undo.js');
       await runUndo(flags, session);

@@ -74,9 +74,7 @@ test('history finds a client, whose writes are undone and redone, with encryptio
     /restore\t\$'t:\\x1b\[2J'\n.*leave\tt:1\t.*leave\tt:2\t.*49 +to restore.*only the plan/s,
   );
   await run('user add reader --read t: --save-token reader.token');
-  expect(await run(`${undo} --token-file reader.token`)).toMatch(/leave\tt:1\t.*leave\tt:2\t.*49 +to restore/s);
-  await run('backup b');
-  expect(await run(`${undo} --yes --token-file reader.token`, 5)).toContain('0 restored');
+  expect(await run(`${undo} --yes --token-file reader.token`, 1)).toContain("Use an admin's token");
   expect(await db.count({ prefix: 't:' })).toBe(1);
   expect(await run(`${undo} --yes`)).toContain('OK 49 restored, 0 removed, 2 left');
   expect(await run(`${undo} --yes`)).toContain('OK 0 restored, 0 removed, 2 left');
@@ -87,7 +85,10 @@ test('history finds a client, whose writes are undone and redone, with encryptio
 
   await run('backup b');
   const own = (await json('history --from b --since b2')).at(-1).client;
-  expect(await run(`undo --from b --all --since b2 --client ${own} --yes`)).toContain('OK 0 restored, 49 removed');
+  const redo = `undo --from b --prefix t: --since b2 --client ${own} --yes`;
+  // A user without the grant leaves no unfinished plan, which would refuse the wider selection.
+  expect(await run(`${redo} --token-file reader.token`, 5)).toContain('Nothing was changed');
+  expect(await run(redo.replace('--prefix t:', '--all'))).toContain('OK 0 restored, 49 removed');
 });
 
 test('undo refuses slips, other clusters and a period before the archive (rule 26)', async () => {
@@ -149,69 +150,106 @@ test('an interrupted undo removes its files, and a second one completes it', asy
   expect(await db.count({ prefix: 't:' })).toBe(30_000);
 });
 
-test('every repeat fails over a torn transaction, until the printed command takes it back (rule 26)', async () => {
-  const { db, cwd, env, run, json } = await start({ secure: true, replicationGroups: 3 });
+/** Kills an operator's undo of a large set of transactions after its first request. */
+const interrupt = async (variables = {}) => {
+  const context = await start({ secure: true, replicationGroups: 3 }, variables);
+  const { db, cwd, env, run } = context;
   const add = (by: number, keys: string[]) => db.txn({ writes: keys.map((key) => ({ type: 'increment', key, by })) });
+  await run('key new key');
   await run('user add operator --write t: --save-token operator.token');
-  await add(1, ['t:sum']);
-  await run('backup b');
-  for (let at = 0; at < 20_000; at += 500)
-    await add(1, ['t:sum', ...Array.from({ length: 500 }, (_, i) => `t:${at + i}`)]);
-  await run('backup b');
-  const undo = 'undo --yes --from b --prefix t: --since b1 --until b2 --token-file operator.token';
+  const keysFrom = (at: number) => ['t:sum', ...Array.from({ length: 500 }, (_, i) => `t:${at + i}`)];
+  for (const _ of ['good', 'bad']) {
+    for (let at = 0; at < 10_000; at += 500) await add(1, keysFrom(at));
+    await run('backup b');
+  }
+  const undo = 'undo --yes --from b --prefix t: --since b1 --until latest --token-file operator.token';
   const child = launch(undo.split(' '), env, cwd);
   const closed = once(child, 'close');
   for await (const { changes } of db.watch({ key: 't:0' })) if (changes.length > 0) break;
   child.kill('SIGKILL');
   await closed;
-  expect(await run(undo, 7)).toMatch(
-    /Transaction \d+ \(with the key t:0\) may be undone in part.*run `norikv backup b`/,
-  );
-  await run('backup b');
-  expect(await run(undo.replace(' --yes', ''), 7)).toContain(
-    'is undone in part. To finish, repeat the command with --yes',
-  );
+  const values = async () => {
+    const found = new Set<string>();
+    for await (const { value } of db.scan({ prefix: 't:', as: 'text' })) found.add(value);
+    return [...found].sort();
+  };
+  return { ...context, undo, add, values };
+};
 
+test("every repeat fails over a torn transaction, until it goes back, without an admin's token (rule 26)", async () => {
+  const { run, json, undo, add, values } = await interrupt();
+  expect(await run(undo.replace(' --yes', ''), 7)).toMatch(
+    /Transaction \d+ \(with the key t:0\) is undone in part. To finish, repeat the command with --yes/,
+  );
+  expect(await run(undo.replace('t:', 't:1'), 7)).toMatch(
+    /another selection .* run `norikv undo --from b --prefix t: --since b1 --until b2`.*--go-back`.*--abandon`/,
+  );
   // The last key, because the killed command may have undone several requests.
-  await add(5, ['t:19999']);
-  const count = await db.count({ prefix: 't:' });
-  const output = await run(undo, 7);
-  expect(output).toMatch(/UNDO_INCOMPLETE: .* is undone in part. .*--finish-transactions.*\nINCOMPLETE 0 restored/s);
-  expect(await run(`${undo} -o json`, 7)).toMatch(/"incomplete":\[\d+\]/);
-  expect(await db.count({ prefix: 't:' })).toBe(count);
-  expect(output).toContain('have an admin repeat the command without --yes');
-  const steps = await run(undo.replace(' --yes', '').replace(' --token-file operator.token', ''), 7);
-  const goBack = `${/and then `norikv (undo .*)`/.exec(steps)[1]} --yes`;
-  expect(await run(`${goBack} --token-file operator.token`, 1)).toContain("Use an admin's token");
-  await run(goBack);
-  expect(await db.count({ prefix: 't:' })).toBe(20_001);
+  await add(5, ['t:9999']);
   await run('backup b');
-  expect((await json(undo)).at(-1)).toMatchObject({ restored: 0, removed: 0, left: 20_001 });
+  expect(await run(undo, 7)).toMatch(/UNDO_INCOMPLETE: .*--finish-transactions.*\nINCOMPLETE 0 restored/s);
+  expect(await run(`${undo} -o json`, 7)).toMatch(/"incomplete":\[\d+\]/);
+  await run('undo --yes --from b --go-back --token-file operator.token');
+  expect(await values()).toEqual(['2', '40', '7']);
+  expect(await run('undo --yes --from b --go-back', 1)).toContain('No undo is unfinished');
+  expect((await json(undo.replace('latest', 'b2'))).at(-1)).toMatchObject({ restored: 0, removed: 0, left: 10_001 });
 });
 
-test('an undo fails if another has torn a transaction since its plan (rule 26)', async () => {
+test('a repeat finishes an encrypted plan after a gap, and no value stays in the destination (rule 26)', async () => {
+  const { cwd, run, undo, values } = await interrupt({ NORIKV_BACKUP_ENCRYPTION_KEY_FILE: 'key' });
+  await run('backup b --full');
+  expect(await run(undo)).toMatch(/OK \d+ restored, 0 removed, 0 left/);
+  expect(await values()).toEqual(['1', '20']);
+  expect(readdirSync(join(cwd, 'b/undo/records'))).toHaveLength(1);
+});
+
+test('a plan can be abandoned, which names the torn transactions, even without its key (rule 26)', async () => {
+  const { env, run, undo, values } = await interrupt({ NORIKV_BACKUP_ENCRYPTION_KEY_FILE: 'key' });
+  expect(await run('undo --from b --abandon', 7)).toMatch(/key t:0\) is undone in part.*Add --yes/s);
+  env.NORIKV_BACKUP_ENCRYPTION_KEY_FILE = '';
+  expect(await run(undo, 1)).toMatch(/KEY_MISSING: .*--abandon/);
+  expect(await run('undo --from b --abandon --yes', 7)).toMatch(/unknown which transactions.*is abandoned/s);
+  env.NORIKV_BACKUP_ENCRYPTION_KEY_FILE = 'key';
+  await run(undo.replace(' --token-file operator.token', ''));
+  expect(await values()).toEqual(['1', '20']);
+});
+
+test('an undo stops if another has begun since its plan (rule 26)', async () => {
   const { db, cwd, env, run } = await start();
-  await db.put('t:sum', '0');
   await run('backup b');
-  for (let at = 0; at < 10_000; at += 500) {
-    const keys = ['t:sum', ...Array.from({ length: 500 }, (_, i) => `t:${at + i}`)];
-    await db.txn({ writes: keys.map((key) => ({ type: 'increment', key })) });
-  }
-  await run('backup b');
-  const undo = 'undo --yes --from b --prefix t: --since b1 --until b2'.split(' ');
   // Its list of keys exceeds the buffers of the pipe, so it waits until that is read.
   await Promise.all(Array.from({ length: 600 }, (_, at) => db.put(`t:${'x'.repeat(1000)}${at}`, '')));
+  await db.put('u', '');
   await run('backup b');
-  const waiting = launch([...undo.slice(0, -1), 'b3', '--verbose'], env, cwd);
+  const undo = 'undo --yes --verbose --from b --since b1 --until b2 --prefix';
+  const waiting = launch(`${undo} t:`.split(' '), env, cwd);
   await once(waiting.stdout, 'readable');
-  const killed = launch(undo, env, cwd);
-  const closed = once(killed, 'close');
-  for await (const { changes } of db.watch({ key: 't:0' })) if (changes.length > 0) break;
-  killed.kill('SIGKILL');
-  await closed;
+  await run(`${undo} u`);
   const exited = once(waiting, 'close');
   waiting.stdout.resume();
-  expect((await exited)[0]).toBe(7);
+  expect((await exited)[0]).toBe(1);
+  expect(await db.count({ prefix: 't:' })).toBe(600);
+});
+
+test('after a split in an undo, a repeat revives no key that was deleted since (rule 26)', async () => {
+  const { db, cwd, env, run, fill } = await start();
+  await fill(30_000, 'old');
+  await run('backup b');
+  await db.deletePrefix('t:');
+  await run('backup b');
+  const undo = 'undo --yes --from b --prefix t: --since b1 --until b2';
+  const child = launch(undo.split(' '), env, cwd);
+  const closed = once(child, 'close');
+  for await (const { changes } of db.watch({ key: 't:0' })) if (changes.length > 0) break;
+  child.kill('SIGKILL');
+  await closed;
+  await run('split --groups 2 --force');
+  await db.delete('t:0');
+  await db.delete('t:9999');
+  expect(await run(undo, 1)).toMatch(/ARCHIVE_GAP: .*Run `norikv backup b`/);
+  await run('backup b');
+  expect(await run(`${undo} --allow-gaps`)).toContain('leave\tt:9999\t');
+  expect([await db.get('t:0'), await db.get('t:9999')]).toEqual([undefined, undefined]);
 });
 
 test('the plan says whose writes the client none has (rule 26)', async () => {

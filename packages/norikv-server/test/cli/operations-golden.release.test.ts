@@ -43,6 +43,27 @@ const clusterIn = async (dir, { nodes, tls }) => {
 
 const rowsOf = (lines) => lines.trim().split('\n').map(JSON.parse);
 
+/** Kills an undo between two of its requests for one set of transactions. */
+const killUndo = async ({ cluster, start, run, env, save }, dir) => {
+  await start();
+  const db = await cluster.client({ timeoutMs: 60_000 });
+  await db.increment('t:sum');
+  await run('backup backups');
+  for (let at = 0; at < 10_000; at += 500) {
+    const keys = ['t:sum', ...Array.from({ length: 500 }, (_, i) => `t:${at + i}`)];
+    await db.txn({ writes: keys.map((key) => ({ type: 'increment', key })) });
+  }
+  await run('backup backups');
+  const child = launch(`${UNDO} --yes`.split(' '), env(), dir);
+  const closed = once(child, 'close');
+  for await (const { changes } of db.watch({ key: 't:0' })) if (changes.length > 0) break;
+  child.kill('SIGKILL');
+  await closed;
+  await run('backup backups');
+  await run(UNDO, 7);
+  await save('count', 'scan --count');
+};
+
 const KINDS = {
   /** Three nodes that have used no feature, and so have level 3. Only n3 holds the level. */
   held: {
@@ -114,34 +135,29 @@ const KINDS = {
     },
   },
 
-  /** An undo was killed between two of its requests for one set of transactions. */
+  /** The undo of release 0.7.0, which stores no plan. */
   undo: {
     nodes: 1,
-    async write({ cluster, start, run, env, save }, dir) {
+    write: killUndo,
+    async check({ start, run, read }) {
       await start();
-      const db = await cluster.client({ timeoutMs: 60_000 });
-      await db.increment('t:sum');
-      await run('backup backups');
-      for (let at = 0; at < 10_000; at += 500) {
-        const keys = ['t:sum', ...Array.from({ length: 500 }, (_, i) => `t:${at + i}`)];
-        await db.txn({ writes: keys.map((key) => ({ type: 'increment', key })) });
-      }
-      await run('backup backups');
-      const child = launch(`${UNDO} --yes`.split(' '), env(), dir);
-      const closed = once(child, 'close');
-      for await (const { changes } of db.watch({ key: 't:0' })) if (changes.length > 0) break;
-      child.kill('SIGKILL');
-      await closed;
-      await run('backup backups');
-      await run(UNDO, 7);
-      await save('count', 'scan --count');
+      expect(await run('scan --count')).toBe(read('count'));
+      expect(await run(`${UNDO} --yes`, 7)).toContain('Finish it with the command of that release');
+      await run(`${UNDO} --yes --finish-transactions`);
+      expect(rowsOf(await run('export'))).toMatchObject([{ key: 't:sum', value: '1' }]);
     },
+  },
+
+  /** An undo's stored plan. */
+  plan: {
+    nodes: 1,
+    write: killUndo,
     async check({ start, run, read }) {
       await start();
       expect(await run('scan --count')).toBe(read('count'));
       expect(await run(UNDO, 7)).toContain('is undone in part');
-      await run(`${UNDO} --yes`);
-      expect(rowsOf(await run('export'))).toMatchObject([{ key: 't:sum', value: '1' }]);
+      await run('undo --from backups --go-back --yes');
+      expect(await run('scan --count')).toBe('10001\n');
     },
   },
 

@@ -6,18 +6,18 @@ export const UNDO_MUTANTS: readonly DirectedMutant[] = [
     'undo-guesses-silently',
     testsOf('backup/history/history.integration')('a change in a gap is a guess'),
     'The plan does not report what it assumes about a gap.',
-    patch('backup/undo/plan', 'this.guessedKeys++;', ';'),
+    patch('backup/undo/selection', 'this.guessedKeys++;', ';'),
   ),
   directed(
     'shared-ids-unreported',
     testsOf('backup/history/history.integration')('a client ID may be shared'),
     'The plan does not report that an older node may have assigned a client ID.',
-    patch('backup/undo/plan', 'this.mayShareIds ||= this.#history.mayShareId(change);', ';'),
+    patch('backup/undo/selection', 'this.mayShareIds ||= mayShareId;', ';'),
   ),
   directed(
     'undo-hidden-in-gap',
     testsOf('backup/history/history.integration')('a gap may hide the beginning of an undo'),
     'The plan does not report that a gap may hide a part of an undo.',
-    patch('backup/undo/torn-search', 'this.hiddenInGaps.push(txn);', ';'),
+    patch('backup/undo/selection', 'this.#changedInGaps.push(damage.txn);', ';'),
   ),
 ];

@@ -118,6 +118,11 @@ export class History {
     return setId !== 0 && !this.#recorder.finishedSets.has(setId);
   }
 
+  /** Whether release 0.7.0 has left an undo unfinished. */
+  get hasUnfinishedWithoutPlan(): boolean {
+    return [...this.#recorder.setsWithoutPlan].some((setId) => this.isUnfinished(setId));
+  }
+
   /** Whether the client ID may be one that a node of an older release has assigned, and that many programs share. */
   mayShareId({ origin }: KeyChange): boolean {
     return origin.clientId !== '' && origin.timeMs < this.#markedSinceMs && !isUndo(origin);

@@ -30,7 +30,7 @@ export interface Origin extends UndoMark {
   readonly phase: Phase;
   /** As hex. Empty if the request had none of its own, or is unknown. */
   readonly clientId: string;
-  /** Numbers the requests that changed several keys, from 1: those of the period, and later undos. Otherwise 0. */
+  /** Numbers the requests of the period that changed several keys, from 1. Otherwise 0. */
   readonly txn: number;
   /** Whether the request also made changes that the history lacks, as outside its prefix. */
   readonly isPartial: boolean;

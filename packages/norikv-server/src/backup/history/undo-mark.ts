@@ -25,15 +25,19 @@ export const MAYBE_UNDO: UndoMark = { undo: 'maybe', setId: 0 };
 export const SET_ID_LIMIT = 2 ** 28;
 const BLOCK = POSITIONS.length * SET_ID_LIMIT;
 const FIRST_SEQUENCE = 7 * 2 ** 50;
+/** Release 0.7.0, which stores no plan, counts its blocks from the first sequence. */
+const FIRST_OF_STORED_PLAN = FIRST_SEQUENCE + 2 ** 49;
 
 /**
  * The sequence of a request. Further `whole` ones may count up from it.
- * @param block higher than that of the client's previous sequence, and below 2^20
+ * @param block higher than that of the client's previous sequence, and below 2^19
  */
 export const undoSequence = (block: number, position: Position, setId: number): number =>
-  FIRST_SEQUENCE + block * BLOCK + POSITIONS.indexOf(position) * SET_ID_LIMIT + setId;
+  FIRST_OF_STORED_PLAN + block * BLOCK + POSITIONS.indexOf(position) * SET_ID_LIMIT + setId;
 
 export const isUndo = ({ undo }: UndoMark): boolean => undo !== 'no' && undo !== 'maybe';
+
+export const hasStoredPlan = ({ identity }: Command): boolean => (identity?.sequence ?? 0) >= FIRST_OF_STORED_PLAN;
 
 export const markOf = (command: Command): UndoMark => {
   const sequence = command.identity?.sequence ?? 0;

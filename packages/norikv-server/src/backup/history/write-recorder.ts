@@ -13,7 +13,7 @@ import type { ExternalSort } from './external-sort.js';
 import { EventCodec, type EventContext, type KeyEvent, NO_CONTEXT } from './key-event.js';
 import { guessLock, type KeyWrite, writeOfChange, writesOfRequest } from './request-writes.js';
 import type { ScratchSpace } from './scratch-space.js';
-import { isUndo, markOf, NO_UNDO, type UndoMark } from './undo-mark.js';
+import { hasStoredPlan, markOf, NO_UNDO, type UndoMark } from './undo-mark.js';
 
 export interface HistoryQuery {
   readonly prefix: Uint8Array;
@@ -44,6 +44,8 @@ export class WriteRecorder {
   readonly setsOutside = new Set<number>();
   /** The set IDs whose last request the log has. */
   readonly finishedSets = new Set<number>();
+  /** The set IDs of release 0.7.0. */
+  readonly setsWithoutPlan = new Set<number>();
   /** The clients with a request like those of an unmarked undo. */
   readonly likeUndos = new Set<string>();
   readonly #query: HistoryQuery;
@@ -136,6 +138,7 @@ export class WriteRecorder {
     const mark = markOf(command);
     const clientId = identity === undefined || isAssignedId(identity.clientId) ? '' : identity.clientId;
     if (mark.undo === 'last') this.finishedSets.add(mark.setId);
+    if (mark.setId !== 0 && !hasStoredPlan(command)) this.setsWithoutPlan.add(mark.setId);
     if (mark.undo === 'maybe' && clientId !== '') this.likeUndos.add(clientId);
     if (mark.setId !== 0 && writes.some(({ key }) => !this.#selects(key))) this.setsOutside.add(mark.setId);
     if (record === undefined && !writes.some(({ key }) => this.#selects(key))) return;
@@ -159,8 +162,7 @@ export class WriteRecorder {
     isTxn: boolean,
   ): EventContext {
     const phase = phaseOf(this.#query.period, backup, group, index, timeMs);
-    const isNumbered = phase === 'within' || (phase !== 'before' && isUndo({ undo, setId }));
-    const txn = isTxn && isNumbered ? ++this.txnCount : 0;
+    const txn = isTxn && phase === 'within' ? ++this.txnCount : 0;
     const isPartial = writes.some(({ key, isChange }) => isChange && !this.#selects(key));
     return { timeMs, phase, clientId, txn, isPartial, undo, setId, source: 'log', replay, part: '' };
   }

@@ -2,7 +2,7 @@
 import { BackupError } from '../backup-error.js';
 import type { PruneReport } from './backup.js';
 import type { Destination } from './destination.js';
-import { blockOf, listBackups } from './layout.js';
+import { blockOf, listBackups, UNDO_RECORDS } from './layout.js';
 import { Lease, type LeaseOptions } from './lease.js';
 import { listNotes } from './notes.js';
 import { listObjects } from './objects.js';
@@ -57,6 +57,7 @@ export const removeCluster = async (
           await erase(name);
       });
       await forEachConcurrently(objects.keys(), erase);
+      for await (const { name } of store.list(UNDO_RECORDS)) await erase(name);
       await store.removeLeftovers();
     }
     const freedBytes = [...manifests.map(({ bytes }) => bytes), ...objects.values()].reduce(

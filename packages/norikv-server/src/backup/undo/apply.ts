@@ -1,11 +1,15 @@
 import { live } from '../../core/state-machine/txn-evaluation.js';
 import { keyText } from '../../domain/codec/byte-text.js';
+import { ByteWriter } from '../../domain/codec/byte-writer.js';
 import type { Version } from '../../domain/kv/version.js';
 import type { ReportedChange } from '../history/request-writes.js';
 import type { ScratchMap, ScratchSpace } from '../history/scratch-space.js';
-import type { Position } from '../history/undo-mark.js';
+import { type Position, SET_ID_LIMIT } from '../history/undo-mark.js';
+import type { UndoJournal } from '../repository/undo-journal.js';
 import type { UndoPlan } from './plan.js';
-import { type Action, actionAt, type Step } from './step.js';
+import { type Progress, writeProgress } from './progress.js';
+import { actionAt, type Counts, leftStep, type Step } from './step.js';
+import type { PlanHeader } from './stored-plan.js';
 import { REQUEST_WEIGHT, weightOf } from './txn-sets.js';
 
 /** About 2,000 keys or 8 MiB. */
@@ -16,7 +20,7 @@ export interface ConditionalWrite {
   readonly key: Uint8Array;
   /** Undefined: the key must be absent. */
   readonly ifVersion: Version | undefined;
-  readonly kind: 'put' | 'delete' | 'check';
+  readonly kind: 'put' | 'delete';
   readonly value?: Uint8Array | undefined;
   /** 0: never. */
   readonly expiresAtMs?: number | undefined;
@@ -37,7 +41,24 @@ export interface UndoTarget {
    * @param part if set, no other write is in flight
    */
   write(writes: readonly ConditionalWrite[], part?: Part): Promise<readonly (Version | undefined)[] | number>;
-  newSetId(): number;
+}
+
+export interface RunOptions {
+  readonly plan: UndoPlan;
+  readonly header: PlanHeader;
+  readonly journal: UndoJournal;
+  /** Whether the steps are those of the stored plan's inverse. */
+  readonly isBack: boolean;
+  readonly target: UndoTarget;
+  readonly scratch: ScratchSpace;
+  /** Receives the keys that are left against the plan. */
+  readonly onLeft: (steps: readonly Step[]) => Promise<void>;
+}
+
+interface Request {
+  readonly steps: Step[];
+  /** Whether it is the last for its set. */
+  isLast: boolean;
 }
 
 interface Written {
@@ -53,164 +74,161 @@ interface Written {
  * Each write is conditional on the key's version, or on its absence. That cannot detect a touch, or a put and a delete
  * of an absent key, so a watch follows the keys too:
  *
- *  1. Catch up with the watch, and leave the keys that it has reported.
- *  2. Send a round of writes, one request for each key or set of transactions.
- *  3. Catch up again. If such a change slipped in just before a write, apply it again on top of that write.
+ *  1. Record the last round's outcomes in the journal, and the keys of the next round as in doubt.
+ *  2. Send that round, one request for each key or set of transactions. Leave the keys that the watch has reported.
+ *  3. Catch up with the watch. If such a change slipped in just before a write, apply it again on top of that write.
  *
- * A failure or an abort ends the run only after step 3. The requests for a large set go one by one, and stop at the
- * first conflict. From the first to the last of them, the set is among the plan's torn ones.
+ * The requests for a large set go one by one, and stop at the first conflict. From the first to the last of them, the
+ * set is among the plan's torn ones.
  */
 export class UndoRun {
   /** What has been done, and left by the plan or since. */
-  readonly counts: Record<Action, number>;
-  /** Whether a change since the plan has stopped a large set. It may be another undo's, so only a new plan can tell. */
-  hasLeftLargeSet = false;
+  readonly counts: Counts;
+  /** Whether the journal has progress, without which a plan is void. */
+  hasBegun = false;
+  readonly #options: RunOptions;
   readonly #plan: UndoPlan;
-  readonly #target: UndoTarget;
-  readonly #scratch: ScratchSpace;
-  readonly #onLeft: (steps: readonly Step[]) => Promise<void>;
   readonly #changed: ScratchMap<true>;
   readonly #written = new Map<string, Written>();
   readonly #left: Step[] = [];
+  /** The sets that have met a conflict. */
+  readonly #stopped = new Set<number>();
+  /** The entries of the next record. */
+  readonly #progress = new ByteWriter();
   readonly #lookahead: Iterator<Step, undefined>;
   #ahead: Step | undefined;
-  /** The keys that remain to be written, in the set whose requests go one by one. */
-  #unwritten = 0;
 
-  /** @param onLeft receives the keys that are left against the plan */
-  constructor(
-    plan: UndoPlan,
-    target: UndoTarget,
-    scratch: ScratchSpace,
-    onLeft: (steps: readonly Step[]) => Promise<void>,
-  ) {
-    this.counts = { ...plan.counts, restore: 0, remove: 0, rewrite: 0 };
-    this.#plan = plan;
-    this.#target = target;
-    this.#scratch = scratch;
-    this.#onLeft = onLeft;
-    this.#changed = scratch.newMap();
-    this.#lookahead = plan.steps[Symbol.iterator]();
+  constructor(options: RunOptions) {
+    this.counts = { ...options.plan.counts, restore: 0, remove: 0, rewrite: 0 };
+    this.#options = options;
+    this.#plan = options.plan;
+    this.#changed = options.scratch.newMap();
+    this.#lookahead = options.plan.steps[Symbol.iterator]();
   }
 
-  /** @throws an error of the target, or the reason of an abort */
+  /** @throws an error of the target or the journal, or the reason of an abort */
   async run(): Promise<void> {
-    const plan = this.#plan;
     await this.#catchUp();
-    let round: Step[][] = [];
+    let round: Request[] = [];
     let roundWeight = 0;
     let requestWeight = 0;
     let txn = 0;
-    for (const step of plan.steps) {
+    for (const step of this.#plan.steps) {
       const weight = weightOf(step);
       if (step.txn === 0 || step.txn !== txn || requestWeight + weight > REQUEST_WEIGHT) {
-        const beginsLargeSet = step.txn !== txn && plan.isInParts(step.txn);
-        const endsLargeSet = step.txn !== txn && plan.isInParts(txn);
-        if (roundWeight >= ROUND_WEIGHT || beginsLargeSet || endsLargeSet) {
+        const isNewSet = step.txn === 0 || step.txn !== txn;
+        if (!isNewSet) round.at(-1)!.isLast = false;
+        if (roundWeight >= ROUND_WEIGHT || (isNewSet && (this.#isInParts(txn) || this.#isInParts(step.txn)))) {
           await this.#send(round);
           round = [];
           roundWeight = 0;
         }
         txn = step.txn;
-        if (beginsLargeSet) this.#checkLargeSet(txn);
-        round.push([]);
+        if (isNewSet && this.#isInParts(txn)) this.#checkLargeSet(txn);
+        round.push({ steps: [], isLast: true });
         requestWeight = 0;
       }
-      round.at(-1)!.push(step);
+      round.at(-1)!.steps.push(step);
       requestWeight += weight;
       roundWeight += weight;
     }
     await this.#send(round);
+    await this.#record();
+  }
+
+  #isInParts(txn: number): boolean {
+    return txn !== 0 && (this.#plan.sets.isLarge(txn) || this.#plan.sets.isTorn(txn));
   }
 
   /** Leaves all of a set if any of its keys has changed, because no single request checks them all. */
   #checkLargeSet(txn: number): void {
     this.#ahead ??= this.#lookahead.next().value;
-    this.#unwritten = 0;
-    for (; this.#ahead !== undefined && this.#ahead.txn <= txn; this.#ahead = this.#lookahead.next().value) {
-      if (this.#ahead.txn !== txn) continue;
-      if (this.#changed.get(this.#ahead.key)) this.#plan.sets.mark(txn, 'left');
-      if (this.#ahead.action !== 'none') this.#unwritten++;
-    }
+    for (; this.#ahead !== undefined && this.#ahead.txn <= txn; this.#ahead = this.#lookahead.next().value)
+      if (this.#ahead.txn === txn && this.#changed.get(this.#ahead.key)) this.#stopped.add(txn);
   }
 
-  async #send(round: readonly (readonly Step[])[]): Promise<void> {
-    this.#scratch.environment.signal?.throwIfAborted();
+  async #send(round: readonly Request[]): Promise<void> {
+    if (round.length === 0) return;
+    const isInParts = this.#isInParts(round[0]!.steps[0]!.txn);
     const errors: unknown[] = [];
     const fail = (error: unknown): void => void errors.push(error);
-    const requests = round.values();
-    const work = async (): Promise<void> => {
-      for (const steps of requests) if (errors.length === 0) await this.#undo(steps).catch(fail);
+    const sendAll = async (requests: readonly Request[]): Promise<void> => {
+      this.#options.scratch.environment.signal?.throwIfAborted();
+      for (const { steps } of requests) this.#note(steps, isInParts ? 'part' : 'key');
+      await this.#record();
+      this.hasBegun = true;
+      const queue = requests.values();
+      const work = async (): Promise<void> => {
+        for (const request of queue) {
+          if (errors.length === 0) await this.#undo(request).catch(fail);
+          else this.#note(request.steps, 'no');
+        }
+      };
+      await Promise.all(Array.from({ length: Math.min(requests.length, CONCURRENT_REQUESTS) }, work));
     };
-    const concurrency = this.#plan.isInParts(round[0]?.[0]?.txn ?? 0) ? 1 : CONCURRENT_REQUESTS;
-    await Promise.all(Array.from({ length: Math.min(round.length, concurrency) }, work));
+    for (const requests of isInParts ? round.map((request) => [request]) : [round])
+      if (errors.length === 0) await sendAll(requests).catch(fail);
     await this.#catchUp().catch(fail);
-    await this.#onLeft(this.#left.splice(0));
-    if (errors.length > 0) throw errors[0];
+    await this.#options.onLeft(this.#left.splice(0));
+    if (errors.length === 0) return;
+    await this.#record().catch(fail);
+    throw errors[0];
   }
 
-  async #undo(steps: readonly Step[]): Promise<void> {
-    const { clock } = this.#scratch.environment;
-    const { txn } = steps[0]!;
-    if (this.#plan.sets.reasonToLeave(txn) || steps.some(({ key }) => this.#changed.get(key)))
-      return this.#leave(steps);
+  /** Notes keys that have their expected state. */
+  #note(steps: readonly Step[], doubt: Progress['doubt']): void {
+    const isUndone = this.#options.isBack;
+    for (const { key, expected } of steps) writeProgress({ key, isUndone, doubt, version: expected }, this.#progress);
+  }
+
+  async #record(): Promise<void> {
+    if (this.#progress.length > 0) await this.#options.journal.append('progress', this.#progress.view());
+    this.#progress.reset();
+  }
+
+  async #undo(request: Request): Promise<void> {
+    const { steps } = request;
+    const { clock } = this.#options.scratch.environment;
+    if (this.#stopped.has(steps[0]!.txn) || steps.some(({ key }) => this.#changed.get(key))) return this.#leave(steps);
     const nowMs = clock.now();
     const writes = steps.map((step) => writeOf(step, nowMs));
-    const result = await this.#write(steps, writes);
+    const result = await this.#write(request, writes);
     if (typeof result === 'number') {
       const hasJustExpired = writes[result]!.ifVersion !== undefined && !live(steps[result]!.expected, clock.now());
-      return hasJustExpired ? this.#undo(steps) : this.#leave(steps, steps[result]);
+      return hasJustExpired ? this.#undo(request) : this.#leave(steps, steps[result]);
     }
-    for (const [at, step] of steps.entries()) {
-      if (step.action !== 'none') this.counts[actionAt(step, nowMs)]++;
+    for (const [at, write] of writes.entries()) {
       const version = result[at];
-      if (version !== undefined) this.#written.set(keyText(step.key), { write: writes[at]!, version });
+      const left = write.kind === 'put' ? version : undefined;
+      this.counts[actionAt(steps[at]!, nowMs)]++;
+      writeProgress({ key: write.key, isUndone: !this.#options.isBack, doubt: 'no', version: left }, this.#progress);
+      if (version !== undefined) this.#written.set(keyText(write.key), { write, version });
     }
   }
 
-  async #write(steps: readonly Step[], writes: readonly ConditionalWrite[]): ReturnType<UndoTarget['write']> {
-    const { torn, setIds, forced } = this.#plan;
+  async #write({ steps, isLast }: Request, writes: readonly ConditionalWrite[]): ReturnType<UndoTarget['write']> {
+    const { header, isBack, target } = this.#options;
+    const { torn, forced } = this.#plan;
     const { txn, key } = steps[0]!;
-    const unwritten = this.#plan.isInParts(txn)
-      ? this.#unwritten - steps.filter(({ action }) => action !== 'none').length
-      : 0;
-    if (writes.some(({ kind }) => kind !== 'check')) {
-      const part = this.#partOf(txn, unwritten === 0 && !forced.has(txn));
-      const wasTorn = torn.has(txn);
-      // If the request fails, it may have been applied.
-      if (part !== undefined && !wasTorn) torn.set(txn, { isCertain: false, key: key.slice() });
-      const result = await this.#target.write(writes, part);
-      if (typeof result === 'number') {
-        if (!wasTorn) torn.delete(txn);
-        return result;
-      }
-      if (part !== undefined) {
-        setIds.set(txn, part.setId);
-        torn.get(txn)!.isCertain = true;
-      }
-      this.#advance(txn, unwritten);
-      return result;
-    }
-    this.#advance(txn, unwritten);
-    return [];
-  }
-
-  #partOf(txn: number, isLast: boolean): Part | undefined {
-    const setId = this.#plan.setIds.get(txn);
-    if (setId !== undefined) return { position: isLast ? 'last' : 'middle', setId };
-    return isLast ? undefined : { position: 'first', setId: this.#target.newSetId() };
-  }
-
-  #advance(txn: number, unwritten: number): void {
-    this.#unwritten = unwritten;
-    if (unwritten === 0) this.#plan.torn.delete(txn);
+    const wasTorn = torn.has(txn);
+    const isBegun = wasTorn || forced.has(txn);
+    if (!isBegun && isLast) return target.write(writes);
+    // The marks of a forced set stay unfinished, so that a new plan finds the set torn.
+    const position = !isBegun ? 'first' : isLast && !forced.has(txn) ? 'last' : 'middle';
+    const setId = 1 + ((header.firstSetId + 2 * txn + Number(isBack)) % (SET_ID_LIMIT - 1));
+    // If the request fails, it may have been applied.
+    if (!wasTorn) torn.set(txn, key.slice());
+    const result = await target.write(writes, { position, setId });
+    if (typeof result === 'number' ? !isBegun : isLast) torn.delete(txn);
+    return result;
   }
 
   #leave(steps: readonly Step[], rejected?: Step): void {
-    this.#plan.sets.mark(steps[0]!.txn, 'left');
-    this.hasLeftLargeSet ||= this.#plan.isInParts(steps[0]!.txn);
+    const { txn, key } = steps[0]!;
+    if (this.#isInParts(txn)) this.#stopped.add(txn);
+    if (this.#plan.forced.has(txn)) this.#plan.torn.set(txn, key.slice());
+    this.#note(steps, 'no');
     for (const step of steps) {
-      if (step.action === 'none') continue;
       const action = step === rejected || this.#changed.get(step.key) ? 'changed' : 'transaction';
       if (step.action === 'rewrite' && action === 'transaction') continue;
       this.counts[action]++;
@@ -219,36 +237,45 @@ export class UndoRun {
   }
 
   async #catchUp(): Promise<void> {
-    for await (const changes of this.#target.catchUp()) {
+    const { target, scratch } = this.#options;
+    for await (const changes of target.catchUp()) {
       for (const change of changes) {
         const written = this.#written.get(keyText(change.key));
         if (written === undefined) this.#changed.set(change.key, true);
         else if (change.version.index < written.version.index) written.overtaken = change;
       }
-      await this.#scratch.backpressure();
+      await scratch.backpressure();
     }
-    for (const { write, version: ifVersion, overtaken } of this.#written.values()) {
+    for (const { write, version, overtaken } of this.#written.values()) {
       if (overtaken === undefined || write.kind !== 'put') continue;
       // If the write found the key absent, the other client's value was deleted or had expired.
-      const kind = write.ifVersion === undefined ? 'delete' : 'put';
-      await this.#target.write([{ ...write, kind, ifVersion, expiresAtMs: overtaken.expiresAtMs }]);
-      if (kind === 'put') continue;
+      await target.write([repeatOf(write, version, write.ifVersion && overtaken)]);
+      if (write.ifVersion !== undefined) continue;
       this.counts.restore--;
       this.counts.changed++;
-      this.#left.push({ key: write.key, action: 'changed', txn: 0, expected: undefined, target: undefined });
+      this.#left.push(leftStep(write.key));
     }
     this.#written.clear();
   }
 }
 
-const writeOf = (step: Step, nowMs: number): ConditionalWrite => {
-  const { key, target } = step;
-  const expected = live(step.expected, nowMs);
-  return {
-    key,
-    ifVersion: expected && { term: expected.term, index: expected.index },
-    kind: actionAt(step, nowMs) === 'none' ? 'check' : live(target, nowMs) ? 'put' : 'delete',
-    value: target?.value,
-    expiresAtMs: target?.expiresAtMs,
-  };
-};
+/** Makes a touch, or else a delete, again on top of the put that has overtaken it. */
+export const repeatOf = (
+  { key, value }: Pick<ConditionalWrite, 'key' | 'value'>,
+  { term, index }: Version,
+  touch: { readonly expiresAtMs?: number } | undefined,
+): ConditionalWrite => ({
+  key,
+  value,
+  kind: touch ? 'put' : 'delete',
+  ifVersion: { term, index },
+  expiresAtMs: touch?.expiresAtMs,
+});
+
+const writeOf = ({ key, expected, target }: Step, nowMs: number): ConditionalWrite => ({
+  key,
+  ifVersion: live(expected, nowMs) && { term: expected!.term, index: expected!.index },
+  kind: live(target, nowMs) ? 'put' : 'delete',
+  value: target?.value,
+  expiresAtMs: target?.expiresAtMs,
+});

@@ -15,35 +15,29 @@ const MARKS = {
   outside: 1,
   /** A key has a later write, or is left for another reason. */
   left: 2,
-  /** An undo has set a key back, or a write of unknown origin has. */
-  undone: 4,
-  maybeUndone: 8,
-  /** A key still has its selected writes, or has them again after a write of unknown origin. */
-  kept: 16,
-  maybeRedone: 32,
-  /** A key has been written since an undo set it back, so that undo can no longer be taken back. */
-  builtUpon: 64,
-  /** Only the watch has reported the write that has set a key back. */
-  unlogged: 128,
-  /** The log has a reason to leave it, so no undo has begun it since. */
-  leftInLog: 256,
   /** Undoing it changes a key, or takes back an undo. */
-  hasEffect: 512,
+  hasEffect: 4,
+  /** An undo has written a key, and has not been taken back. */
+  undone: 8,
+  /** A key still has its selected writes. */
+  kept: 16,
+  /** An undo may have sent only some of its requests for the set. */
+  unfinished: 32,
 } as const;
 
 /**
  * The selected transactions, in disjoint sets (union-find). Setting a key back undoes all its selected writes, so the
- * transactions that share a key are undone together or not at all. Takes 10 bytes for each.
+ * transactions that share a key are undone together or not at all. Takes 9 bytes for each.
  */
 export class TxnSets {
   /** 0 for the root of a set. */
   readonly #parents: Uint32Array;
-  readonly #marks: Uint16Array;
+  readonly #marks: Uint8Array;
   readonly #weights: Float32Array;
 
   constructor(txnCount: number) {
     this.#parents = new Uint32Array(txnCount + 1);
-    this.#marks = new Uint16Array(txnCount + 1);
+    this.#marks = new Uint8Array(txnCount + 1);
     this.#weights = new Float32Array(txnCount + 1);
   }
 
@@ -89,26 +83,10 @@ export class TxnSets {
     return (this.#marks[this.rootOf(txn)]! & MARKS[mark]) !== 0;
   }
 
-  /** Removes the reasons to leave a set. */
-  release(txn: number): void {
-    this.#marks[this.rootOf(txn)]! &= ~(MARKS.outside | MARKS.left);
-  }
-
-  *rootsWith(mark: keyof typeof MARKS): Generator<number, void> {
-    for (let txn = 1; txn < this.#parents.length; txn++) if (this.#parents[txn] === 0 && this.has(txn, mark)) yield txn;
-  }
-
-  /**
-   * The sets in which writes of unknown origin, if they are an undo's, have set back some keys and not others. The
-   * others may lie outside the selection, or an application may have returned them to their old values.
-   * @param isAfterRun the writes that only the watch has reported are those of this command's complete run
-   */
-  *rootsInDoubt(isAfterRun: boolean): Generator<number, void> {
-    for (let txn = 1; txn < this.#parents.length; txn++) {
-      if (this.#parents[txn] !== 0 || !(this.#marks[txn]! & (MARKS.maybeUndone | MARKS.maybeRedone))) continue;
-      const isUndone = this.has(txn, 'undone') || this.has(txn, 'maybeUndone');
-      const isKept = this.has(txn, 'maybeRedone') || this.has(txn, 'kept') || this.has(txn, 'outside');
-      if (isUndone && (isKept || (this.has(txn, 'unlogged') && !isAfterRun))) yield txn;
-    }
+  /** Whether some keys of the set are undone and others are not. Those may lie outside the selection. */
+  isTorn(txn: number): boolean {
+    return (
+      this.has(txn, 'unfinished') && this.has(txn, 'undone') && (this.has(txn, 'kept') || this.has(txn, 'outside'))
+    );
   }
 }

@@ -21,6 +21,8 @@ export interface UndoFlags extends ArchiveFlags {
   readonly finishTransactions?: true;
   readonly includeLocks?: true;
   readonly allowGaps?: true;
+  readonly goBack?: true;
+  readonly abandon?: true;
   readonly verbose?: true;
   readonly yes?: true;
 }

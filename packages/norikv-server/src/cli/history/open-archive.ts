@@ -14,7 +14,7 @@ import { type BackupSelector, findBackup } from '../../backup/select-backup.js';
 import type { ObjectStore } from '../../backup/stores/object-store.js';
 import { isSameLineage } from '../../domain/cluster/lineage.js';
 import { openDestination } from '../backup/destination.js';
-import { keyFlagsOf, loadBackupKeys, refusePlaintext } from '../backup/keys.js';
+import { type BackupKeys, keyFlagsOf, loadBackupKeys, refusePlaintext } from '../backup/keys.js';
 import { ProgressLine } from '../backup/progress.js';
 import { withPin } from '../backup/reader.js';
 import { describeMissing, formatTime } from '../backup/time.js';
@@ -45,26 +45,35 @@ export const backupCommand = (flags: ArchiveFlags): string =>
 
 export const backupAdvice = (flags: ArchiveFlags): string => `Run ${backupCommand(flags)}, and repeat this command.`;
 
+export interface ArchiveSource {
+  readonly tempDir: string;
+  readonly keys: BackupKeys;
+  readonly destination: Destination;
+}
+
+export const openSource = async (flags: ArchiveFlags): Promise<ArchiveSource> => {
+  limitGarbage();
+  const tempDir = parseTempDir(flags.tempDir);
+  const top = await openDestination(flags.from);
+  return { tempDir, keys: await loadBackupKeys(flags, top), destination: await Destination.open(top) };
+};
+
 /**
  * Pins the backups while `use` runs. A stop signal aborts the scratch space's signal.
  * @param liveClusterId for an undo, which needs that cluster's backups up to the latest
  */
-export const withArchive = async (
+export const withArchive = async <T>(
+  { tempDir, keys, destination }: ArchiveSource,
   flags: ArchiveFlags,
   liveClusterId: string | undefined,
-  use: (archive: OpenArchive) => Promise<void>,
-): Promise<void> => {
-  limitGarbage();
-  const tempDir = parseTempDir(flags.tempDir);
-  const top = await openDestination(flags.from);
-  const keys = await loadBackupKeys(flags, top);
-  const destination = await Destination.open(top);
+  use: (archive: OpenArchive) => Promise<T>,
+): Promise<T> => {
   const end = parseMoment('--until', flags.until ?? 'latest');
   const all = (await destination.list()).filter(({ kind }) => kind !== 'recovery');
   if (all.length === 0) throw new BackupError('BACKUP_NOT_FOUND', describeMissing(all, undefined));
   const clusterId = liveClusterId ?? (findBackup(all, end) ?? all.at(-1)!).clusterId;
   const backups = all.filter((backup) => backup.clusterId === clusterId);
-  if (backups.length === 0) throw await foreignCluster(flags, top, all.at(-1)!.clusterId, clusterId);
+  if (backups.length === 0) throw await foreignCluster(flags, destination.store, all.at(-1)!.clusterId, clusterId);
   const progress = new ProgressLine();
   if (liveClusterId !== undefined && all[0]!.clusterId !== clusterId) {
     const start = parseMoment('--since', flags.since!);
@@ -100,7 +109,7 @@ export const withArchive = async (
   const [first, last] = placesOf(backups, period);
   const archive = { backups: backups.slice(first, liveClusterId === undefined ? last + 1 : undefined), read };
 
-  await withPin(store, backups[first]!.id, () =>
+  return withPin(store, backups[first]!.id, () =>
     withScratch(tempDir, (scratch) => {
       const readHistory = async (
         query: Omit<HistoryQuery, 'period'>,
@@ -171,14 +180,14 @@ const placesOf = (backups: readonly BackupSummary[], { since, until }: Period): 
   return [first, Math.max(first, last)];
 };
 
-const withScratch = (parent: string, use: (scratch: ScratchSpace) => Promise<void>): Promise<void> =>
+export const withScratch = <T>(parent: string, use: (scratch: ScratchSpace) => Promise<T>): Promise<T> =>
   withTempDir(nodeFileSystem, parent, async (dir, fs) => {
     const stop = new AbortController();
     void new StopSignal().received.then((name) => stop.abort(new CommandFailure('CANCELLED', `Stopped by ${name}.`)));
     let scratch: ScratchSpace | undefined;
     try {
       scratch = await ScratchSpace.open({ fs, clock: systemClock, signal: stop.signal }, dir);
-      await use(scratch);
+      return await use(scratch);
     } catch (error) {
       throw /^(IO|LSM)_/.test(String((error as { code?: unknown }).code)) ? tempDirFailure(parent, error) : error;
     } finally {

@@ -10,7 +10,7 @@ import { formatTime } from '../backup/time.js';
 import { expiryText, formatTable, type OutputFormat, writeOut } from '../output.js';
 import { NO_ID_WARNING, SHARED_ID_WARNING } from './client-warnings.js';
 import { type ArchiveFlags, wildcardAdvice } from './flags.js';
-import { formatBound, type OpenArchive, withArchive } from './open-archive.js';
+import { formatBound, type OpenArchive, openSource, withArchive } from './open-archive.js';
 import { inPages } from './pages.js';
 
 const MINUTE_MS = 60_000;
@@ -18,13 +18,13 @@ const HOUR_MS = 60 * MINUTE_MS;
 /** Of a key's table, which is printed row by row because values can be large. */
 const COLUMN_WIDTHS = [24, 32, 11, 12, 24, 0];
 
-export const runHistory = (
+export const runHistory = async (
   flags: ArchiveFlags,
   key: string | undefined,
   intervalMs: number | undefined,
   output: OutputFormat,
 ): Promise<void> =>
-  withArchive(flags, undefined, async (archive) => {
+  withArchive(await openSource(flags), flags, undefined, async (archive) => {
     const { prefix = '', client: clients = [] } = flags;
     const { since, until } = archive.period;
     const isKey = key !== undefined;

@@ -1,9 +1,14 @@
 // Runs `norikv undo`: plans, asks, and applies.
+import { randomUUID } from 'node:crypto';
 import type { NoriClient } from 'norikv-client';
 import { BackupError } from '../../backup/backup-error.js';
-import { UndoRun } from '../../backup/undo/apply.js';
-import { UndoPlan } from '../../backup/undo/plan.js';
+import { LogGapError } from '../../backup/history/log-tail.js';
+import { UndoJournal } from '../../backup/repository/undo-journal.js';
+import type { ForcedSets, UndoPlan } from '../../backup/undo/plan.js';
+import { Remainder } from '../../backup/undo/remainder.js';
+import type { Selection } from '../../backup/undo/selection.js';
 import { writeCount } from '../../backup/undo/step.js';
+import { unfinishedPlan } from '../../backup/undo/stored-plan.js';
 import { asWord } from '../../config/text.js';
 import { abortable } from '../../core/time/waiting.js';
 import { formatTime } from '../backup/time.js';
@@ -13,194 +18,253 @@ import { exitEarly, writeError, writeJson, writeOut } from '../output.js';
 import { type SessionOptions, withClient } from '../session.js';
 import { withOutcome } from '../transfer/outcome.js';
 import { type UndoFlags, wildcardAdvice } from './flags.js';
-import { LiveCluster } from './live-cluster.js';
-import { backupAdvice, formatBound, type OpenArchive, withArchive } from './open-archive.js';
-import { describeTorn, foreignUndo, tornJson, undoIncomplete } from './torn-report.js';
-import { countsJson, countsText, planText, planWarnings, printSteps } from './undo-report.js';
+import {
+  type ArchiveSource,
+  backupAdvice,
+  formatBound,
+  type OpenArchive,
+  openSource,
+  withArchive,
+  withScratch,
+} from './open-archive.js';
+import { countsJson, countsText, keysText, planWarnings, printSteps, writersText } from './undo-report.js';
+import { UndoWork } from './undo-work.js';
+import {
+  describeTorn,
+  howToAbandon,
+  howToFinish,
+  isRepeat,
+  otherUndo,
+  type StoredHeader,
+  type StoredSelection,
+  storedSelection,
+  undoIncomplete,
+  waysOut,
+} from './unfinished-undo.js';
 
 const SAMPLE_KEYS = 10;
-const UNSEEN_DELETES =
-  'If an application has deleted an absent key after the latest backup, the plan restores it. So it does if a wider undo has found the key absent since.';
-const UNSEEN_UNDOS =
-  "Without an admin's token, this command cannot see an undo with another selection that was interrupted after the latest backup. If there was one, the transactions that are left may be undone in part.";
 
 export const runUndo = (flags: UndoFlags, session: SessionOptions): Promise<void> =>
-  withClient(session, (client) => new UndoCommand(flags, session, client).run());
+  withClient(session, async (client) => {
+    const clusterId = await clusterIdOf(client);
+    const source = await openSource(flags);
+    const journal = await UndoJournal.open(source.destination.storeOf(clusterId), source.keys, randomUUID());
+    await new UndoCommand({ flags, session, client, clusterId, source, journal }).run();
+  });
 
-type Choices = { readonly [Name in keyof UndoFlags]?: UndoFlags[Name] | undefined };
-
-interface Prepared {
-  readonly plan: UndoPlan;
-  readonly cluster: LiveCluster;
-  /** Whether the history has the clients of the writes after the latest backup. */
-  readonly hasLogs: boolean;
+interface Context {
+  readonly flags: UndoFlags;
+  readonly session: SessionOptions;
+  readonly client: NoriClient;
+  readonly clusterId: string;
+  readonly source: ArchiveSource;
+  readonly journal: UndoJournal;
 }
 
 class UndoCommand {
+  readonly #context: Context;
   readonly #flags: UndoFlags;
-  readonly #session: SessionOptions;
-  readonly #client: NoriClient;
-  /** The options that select the same period again. An age or `latest` would not. */
-  #period = '';
-  #run: UndoRun | undefined;
-  #torn: UndoPlan['torn'] = new Map();
-  #failure: CommandFailure | undefined;
+  #stored: StoredHeader | undefined;
+  #work: UndoWork | undefined;
 
-  constructor(flags: UndoFlags, session: SessionOptions, client: NoriClient) {
-    this.#flags = flags;
-    this.#session = session;
-    this.#client = client;
+  constructor(context: Context) {
+    this.#context = context;
+    this.#flags = context.flags;
   }
 
   async run(): Promise<void> {
+    const flags = this.#flags;
     // Other commands exit with 0 when their output is cut off, as by `head`. Here that would pass for success.
-    if (this.#flags.yes) {
+    if (flags.yes) {
       process.stdout.prependListener('error', () => {
         writeError(describeFailure(this.#explained(new CommandFailure('OUTPUT_FAILED', 'Stdout was closed.'))).line);
         exitEarly(EXIT.failed);
       });
     }
     try {
-      await withArchive(this.#flags, await clusterIdOf(this.#client), (archive) => this.#undo(archive));
+      this.#stored = await unfinishedPlan<StoredSelection>(this.#context.journal);
     } catch (error) {
-      throw this.#explained(error);
+      if (flags.abandon && isUnreadable(error)) return this.#abandon(undefined, error);
+      throw isUnreadable(error) ? withOutcome(error, howToAbandon(flags)) : error;
     }
-    if (this.#failure !== undefined) throw this.#failure;
-  }
-
-  async #undo(archive: OpenArchive): Promise<void> {
-    const { period, progress, scratch } = archive;
-    const flags = this.#flags;
-    const { output } = this.#session;
-    const since = formatBound(period.since);
-    const until = formatBound(period.until);
-    this.#period = `--since ${since} --until ${until}`;
-    const { plan, cluster, hasLogs } = await this.#plan(archive, flags);
-    if (plan.selectsUnfinishedUndo && !hasLogs) {
-      throw new BackupError(
-        'ARCHIVE_GAP',
-        `The selected undo was unfinished at the latest backup, and only the nodes' logs show whether it has gone on. Use an admin's token. ${backupAdvice(flags)}`,
+    const stored = this.#stored;
+    if (stored !== undefined && !isRepeat(flags, stored)) throw otherUndo(flags, stored);
+    if (stored === undefined && (flags.goBack || flags.abandon)) {
+      throw new CommandFailure(
+        'NO_UNFINISHED_UNDO',
+        'No undo is unfinished. To take back one that has ended, back up, and undo the client that `norikv history` shows for it.',
       );
     }
-    this.#torn = plan.torn;
-    const wasTorn = plan.torn.size > 0;
+    if (flags.abandon)
+      return this.#tornSets(stored!).then(
+        (torn) => this.#abandon(torn),
+        (error) => (isUnreadable(error) ? this.#abandon(undefined, error) : Promise.reject(error)),
+      );
+    const failure = await this.#withWork((work, archive) => this.#undo(work, archive)).catch((error) => {
+      throw this.#explained(error);
+    });
+    if (failure !== undefined) throw failure;
+  }
+
+  #withWork<T>(use: (work: UndoWork, archive: OpenArchive) => Promise<T>): Promise<T> {
+    const { source, clusterId } = this.#context;
+    const flags = { ...this.#flags, ...this.#stored?.options };
+    return withArchive(source, flags, clusterId, async (archive) => {
+      archive.progress.update('Reading the writes since the latest backup');
+      this.#work = await UndoWork.open({ ...this.#context, ...archive, prefix: Buffer.from(flags.prefix ?? '') });
+      return use(this.#work, archive);
+    });
+  }
+
+  /** Returns the failure to end with, if a set stays undone in part. */
+  async #undo(work: UndoWork, archive: OpenArchive): Promise<CommandFailure | undefined> {
+    const { period, progress, scratch } = archive;
+    const flags = this.#flags;
+    const { output } = this.#context.session;
+    const since = formatBound(period.since);
+    const until = formatBound(period.until);
+    const forces = flags.partialTransactions ? 'all' : flags.finishTransactions ? 'torn' : 'none';
+    let selection: Selection | undefined;
+    if (this.#stored === undefined) selection = await this.#select(work, forces, storedSelection(flags, since, until));
+    else await work.resume(this.#stored, flags.goBack === true, forces);
+    const { plan } = work;
     progress.end();
     await printSteps(plan.steps, output, flags.verbose ? undefined : SAMPLE_KEYS);
     await printSteps(plan.left, output);
-    if (plan.clients.size === 0) progress.note(`No write matches with ${this.#period}.${wildcardAdvice(flags.prefix)}`);
-    else if (output !== 'json') await writeOut(planText(plan, this.#period));
-    for (const warning of planWarnings(plan, flags.client)) progress.note(warning);
-    if (!hasLogs && plan.restoresDeletedKeys) progress.note(`WARNING: ${UNSEEN_DELETES} ${backupAdvice(flags)}`);
-    if (!hasLogs && plan.leavesTxns) progress.note(`WARNING: ${UNSEEN_UNDOS} ${backupAdvice(flags)}`);
+    const options = `--since ${since} --until ${until}`;
+    const heading =
+      selection === undefined
+        ? `${flags.goBack ? 'Going back from' : 'Continuing'} the undo of ${formatTime(this.#stored!.startedMs)}, with ${options}.\n`
+        : writersText(selection, options);
+    if (selection?.clients.size === 0)
+      progress.note(`No write matches with ${options}.${wildcardAdvice(flags.prefix)}`);
+    else if (output !== 'json') await writeOut(heading + keysText(plan.counts));
+    for (const warning of planWarnings(plan, selection, flags.client)) progress.note(warning);
 
     const keyCount = writeCount(plan.counts);
-    if (keyCount > 0 && plan.foreignUndoMs !== undefined) throw foreignUndo(plan.foreignUndoMs);
-    const askOperator = (): Promise<boolean> => abortable(confirm(keyCount), scratch.environment.signal);
-    const applied = flags.yes ?? (keyCount > 0 && (await cluster.following(scratch, askOperator)));
-    if (applied) await this.#apply(archive, plan, cluster);
-    const { counts } = this.#run ?? plan;
-    // Another command may have redone the first keys of a set while this one wrote the last.
-    const mayOverlap = (wasTorn || plan.setIds.size > 0) && !flags.partialTransactions && plan.forced.size === 0;
-    // Without the logs, a new plan would not know this run's writes.
-    const isTornByRun = !hasLogs && plan.torn.size > 0;
-    const outcome =
-      this.#run !== undefined && !isTornByRun && (this.#run.hasLeftLargeSet || mayOverlap)
-        ? await this.#plan(archive, { ...flags, partialTransactions: undefined, finishTransactions: undefined })
-        : { plan, hasLogs };
-    progress.end();
-    const { torn } = outcome.plan;
-    const isTorn = torn.size > 0;
-    if (isTorn) this.#failure = undoIncomplete(outcome.plan, { flags, hasLogs: outcome.hasLogs });
+    const { isRefused } = work;
+    const hasWork = !isRefused && (keyCount > 0 || work.isStored);
+    const question = `Change ${keyCount} key${keyCount === 1 ? '' : 's'}?`;
+    const askOperator = (): Promise<boolean> => abortable(confirm(question), scratch.environment.signal);
+    const applied = !isRefused && (flags.yes ?? (hasWork && (await work.cluster.following(askOperator))));
+    if (applied) await this.#apply(work, archive);
+    const { counts } = work.run ?? plan;
+    const isTorn = plan.torn.size > 0;
     if (output === 'json') {
-      const clients = Object.fromEntries(plan.clients);
-      await writeJson({ applied, since, until, ...countsJson(counts), clients, ...tornJson(torn) });
+      const clients = Object.fromEntries(selection?.clients ?? []);
+      await writeJson({ applied, since, until, ...countsJson(counts), clients, ...tornJson(plan.torn) });
     } else if (applied) await writeOut(`${isTorn ? 'INCOMPLETE' : 'OK'} ${countsText(counts)}\n`);
-    else if (keyCount > 0 || !isTorn)
-      await writeOut(
-        keyCount === 0
-          ? 'There is nothing to undo.\n'
-          : 'This is only the plan: nothing was changed. Add --yes to apply it.\n',
-      );
+    else if (hasWork) await writeOut('This is only the plan: nothing was changed. Add --yes to apply it.\n');
+    else if (!isTorn) await writeOut('There is nothing to undo.\n');
+    if (!isTorn) return undefined;
+    const rest = work.isStored ? waysOut(flags) : 'Nothing was changed.';
+    return undoIncomplete(`${describeTorn(plan.torn)}${howToFinish(plan, applied)} ${rest}`);
   }
 
-  async #plan(opened: OpenArchive, flags: Choices): Promise<Prepared> {
-    const { readHistory, scratch, progress } = opened;
-    const { client: clients = [], partialTransactions = false, includeLocks = false, allowGaps } = flags;
-    const prefix = Buffer.from(this.#flags.prefix ?? '');
-    progress.update('Reading the writes since the latest backup');
-    const connection = { client: this.#client, session: this.#session, scratch };
-    const { archive, cluster } = await LiveCluster.attach(opened.archive, prefix, connection);
-    const history = await cluster.following(scratch, () =>
-      readHistory({ prefix, isKey: false, hasValues: true }, archive),
-    );
-    if (history.beginsMs !== undefined && !allowGaps) {
+  async #select(work: UndoWork, forces: ForcedSets, options: StoredSelection): Promise<Selection> {
+    const { includeLocks = false, allowGaps } = this.#flags;
+    const { beginsMs, hasUnfinishedWithoutPlan } = work.history;
+    if (beginsMs !== undefined && !allowGaps) {
       throw new BackupError(
         'ARCHIVE_GAP',
-        `The period begins before the archive, so the keys' earlier values are unknown. To undo the writes that it has, use --since ${formatTime(history.beginsMs + 1)}.`,
+        `The period begins before the archive, so the keys' earlier values are unknown. To undo the writes that it has, use --since ${formatTime(beginsMs + 1)}.`,
       );
     }
-    const hasLogs = archive !== opened.archive;
-    for await (const changes of cluster.catchUp()) {
-      scratch.environment.signal?.throwIfAborted();
-      for (const change of changes) history.addLater(change);
+    if (hasUnfinishedWithoutPlan && forces === 'none') {
+      throw undoIncomplete(
+        'Release 0.7.0 has left an undo unfinished. Finish it with the command of that release. If it has gone back or ended with --finish-transactions, add that option here.',
+      );
     }
-    const plan = await cluster.following(scratch, () =>
-      UndoPlan.make(history, scratch, {
-        clients,
-        splitsTxns: partialTransactions,
-        finishesTxns: flags.finishTransactions === true,
-        includesLocks: includeLocks,
-        isAfterRun: this.#run !== undefined,
-        lacksLogs: !hasLogs,
-      }),
-    );
-    if (plan.guessedKeys === 0 || allowGaps) return { plan, cluster, hasLogs };
+    const selection = await work.select({ clients: options.client, forces, includesLocks: includeLocks }, options);
+    if (selection.guessedKeys === 0 || allowGaps) return selection;
     throw new BackupError(
       'ARCHIVE_GAP',
-      `A gap in the archive may hide writes of ${plan.guessedKeys} of the keys. With --allow-gaps, the plan assumes that ` +
-        'the gap has no transaction and no part of an undo, and that no absent key was written and deleted again in it. It leaves the keys whose change in the gap may be outside the selection.',
+      `A gap in the archive may hide writes of ${selection.guessedKeys} of the keys. With --allow-gaps, the plan assumes that the gap has no transaction, and leaves each key that may have another write or a delete in it.`,
     );
   }
 
-  async #apply({ scratch, progress }: OpenArchive, plan: UndoPlan, cluster: LiveCluster): Promise<void> {
-    const total = writeCount(plan.counts);
-    if (total === 0) return;
+  async #apply(work: UndoWork, { progress }: OpenArchive): Promise<void> {
+    const total = Math.max(1, writeCount(work.plan.counts));
     const describe = (): string => {
-      const done = writeCount(run.counts);
+      const done = work.run === undefined ? 0 : writeCount(work.run.counts);
       return `${progress.bar(done / total)}Undone ${done} of ${total} keys`;
     };
-    const run: UndoRun = new UndoRun(plan, cluster, scratch, async (steps) => {
+    progress.update(describe);
+    await work.apply(async (steps) => {
       if (steps.length === 0) return;
       progress.end();
-      await printSteps(steps, this.#session.output);
+      await printSteps(steps, this.#context.session.output);
       progress.update(describe);
     });
-    this.#run = run;
-    progress.update(describe);
-    await run.run();
     progress.end();
+  }
+
+  /** Without the history, each set with a request in doubt counts as torn. */
+  async #tornSets(header: StoredHeader): Promise<UndoPlan['torn']> {
+    const { journal, source } = this.#context;
+    const tornIn = async (
+      work: UndoWork | undefined,
+      { scratch }: Pick<OpenArchive, 'scratch'>,
+    ): Promise<UndoPlan['torn']> =>
+      (await Remainder.of({ journal, header }, work?.history, scratch, { isBack: false, forces: 'none' })).plan.torn;
+    return this.#withWork(tornIn).catch((error: { readonly code?: unknown }) => {
+      if (error.code === 'CANCELLED') throw error;
+      return withScratch(source.tempDir, (scratch) => tornIn(undefined, { scratch }));
+    });
+  }
+
+  /** @param torn undefined if `error` keeps the plan from being read */
+  async #abandon(torn: UndoPlan['torn'] | undefined, error?: Error): Promise<void> {
+    const isJson = this.#context.session.output === 'json';
+    if (!isJson) for (const entry of torn ?? []) await writeOut(`${describeTorn(new Map([entry])).trim()}\n`);
+    const abandoned = this.#flags.yes ?? (await confirm('Abandon the unfinished undo?'));
+    if (abandoned) await this.#context.journal.end();
+    if (isJson) await writeJson({ abandoned, ...tornJson(torn) });
+    else
+      await writeOut(abandoned ? 'The plan is abandoned.\n' : 'Nothing was changed. Add --yes to abandon the plan.\n');
+    if (error !== undefined)
+      throw undoIncomplete(`${error.message} So it is unknown which transactions are undone in part.`);
+    if (torn!.size > 0)
+      throw undoIncomplete(
+        `${describeTorn(torn)}Correct the keys, or undo the same writes with --finish-transactions.`,
+      );
   }
 
   #explained(error: unknown): unknown {
-    const cause =
-      (error as { readonly code?: unknown }).code === 'COMPACTED'
-        ? new BackupError(
-            'ARCHIVE_GAP',
-            `The nodes' logs do not reach back to the latest backup, so later writes are unknown. ${backupAdvice(this.#flags)}`,
-          )
-        : error;
-    if (this.#run === undefined) return withOutcome(cause, 'Nothing was changed.');
+    const flags = this.#flags;
+    const work = this.#work;
+    const { code } = error as { readonly code?: unknown };
+    const lacksLogs = code === 'COMPACTED' || error instanceof LogGapError;
+    const cause = lacksLogs
+      ? new BackupError(
+          'ARCHIVE_GAP',
+          `The nodes' logs do not reach back to the latest backup, so later writes are unknown. ${backupAdvice(flags)}`,
+        )
+      : error;
+    if (code === 'DESTINATION_DENIED' && work !== undefined)
+      withOutcome(cause, 'An undo stores its plan there, so it needs write access.');
+    if (work?.run === undefined || !work.isStored)
+      return withOutcome(
+        cause,
+        this.#stored === undefined ? 'Nothing was changed.' : `The undo stays unfinished. ${waysOut(flags)}`,
+      );
+    const repeat = lacksLogs ? '' : 'To continue, repeat the command. ';
     return withOutcome(
       cause,
-      `So far: ${countsText(this.#run.counts)}. ${describeTorn(this.#torn)}To continue, repeat the command with ${this.#period}.`,
+      `So far: ${countsText(work.run.counts)}. ${describeTorn(work.plan.torn, 'may be')}${repeat}${waysOut(flags)}`,
     );
   }
 }
+
+const isUnreadable = (error: unknown): error is BackupError =>
+  error instanceof BackupError && ['KEY_MISSING', 'BACKUP_UNENCRYPTED', 'BACKUP_CORRUPT'].includes(error.code);
+
+const tornJson = (torn: UndoPlan['torn'] | undefined): object => (torn?.size ? { incomplete: [...torn.keys()] } : {});
 
 const clusterIdOf = async (client: NoriClient): Promise<string> => {
   for await (const { clusterId } of client.watchCluster()) return clusterId;
   throw new CommandFailure('UNAVAILABLE', 'The cluster has not reported its ID.');
 };
 
-const confirm = async (keyCount: number): Promise<boolean> =>
-  /^y(es)?$/.test(asWord((await ask(`Change ${keyCount} key${keyCount === 1 ? '' : 's'}? [y/N] `)) ?? ''));
+const confirm = async (question: string): Promise<boolean> =>
+  /^y(es)?$/.test(asWord((await ask(`${question} [y/N] `)) ?? ''));

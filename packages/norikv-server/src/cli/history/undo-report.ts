@@ -1,7 +1,8 @@
 // What `norikv undo` prints: a line for each listed key, and a summary.
 import { bytesField } from '../../adapters/http/bytes-field.js';
 import type { UndoPlan } from '../../backup/undo/plan.js';
-import { type Action, isLeft, LEFT_REASONS, type LeftReason, type Step, writeCount } from '../../backup/undo/step.js';
+import type { Selection } from '../../backup/undo/selection.js';
+import { type Action, isLeft, LEFT_REASONS, type LeftReason, type Step } from '../../backup/undo/step.js';
 import { displayKey } from '../../domain/display-text.js';
 import { formatTable, type OutputFormat, writeOut } from '../output.js';
 import { NO_ID_WARNING, SHARED_ID_WARNING } from './client-warnings.js';
@@ -14,8 +15,8 @@ const REASONS: Readonly<Record<LeftReason, readonly [text: string, remedy?: stri
   outside: ['its transaction also wrote outside the selection', 'widen the selection, or add --partial-transactions'],
   transaction: ['another key of its transaction has changed or is left', '--partial-transactions undoes it'],
   lock: ['looks like a lock', '--include-locks undoes it'],
-  gap: ['changed in a gap, at an unknown time and by an unknown client'],
-  overtaken: ['deleted or touched just before an earlier undo restored it', 'do that again, unless it was a bad write'],
+  gap: ['a gap may hide a later write or delete'],
+  overtaken: ['restored already, but a gap may hide a delete just before'],
 };
 
 type Counts = Readonly<Record<Action, number>>;
@@ -63,11 +64,15 @@ export const countsText = (counts: Counts): string =>
   `${counts.restore} restored, ${counts.remove} removed, ${leftOf(counts)} left`;
 
 /** @param period as the options that select it */
-export const planText = ({ counts, clients }: UndoPlan, period: string): string => {
+export const writersText = ({ clients }: Selection, period: string): string => {
   const busiest = [...clients].sort(([, a], [, b]) => b - a);
   const writers = busiest.slice(0, CLIENTS_SHOWN).map(([client, count]) => ['', String(count), `by client ${client}`]);
   const rest = busiest.slice(CLIENTS_SHOWN).reduce((sum, [, count]) => sum + count, 0);
   if (rest > 0) writers.push(['', String(rest), 'by further clients']);
+  return `Writes with ${period}:\n${formatTable(writers)}`;
+};
+
+export const keysText = (counts: Counts): string => {
   const keys = [
     ['', String(counts.restore), 'to restore'],
     ['', String(counts.remove), 'to remove'],
@@ -80,11 +85,25 @@ export const planText = ({ counts, clients }: UndoPlan, period: string): string 
       `to leave: ${REASONS[reason].join('; ')}`,
     ]),
   ];
-  return `Writes with ${period}:\n${formatTable(writers)}Keys:\n${formatTable(keys)}`;
+  return `Keys:\n${formatTable(keys)}`;
 };
 
-export const planWarnings = (plan: UndoPlan, chosen: readonly string[] | undefined): string[] => {
-  const { clients, hasIncrements, nonAtomicKeys, mayShareIds, forced, meetsOtherUndo, hasUnfinishedOutside } = plan;
+/** @param selection undefined for a stored plan */
+export const planWarnings = (
+  { forced, nonAtomicKeys }: UndoPlan,
+  selection: Selection | undefined,
+  chosen: readonly string[] | undefined,
+): string[] =>
+  [
+    ...(selection === undefined ? [] : selectionWarnings(selection, chosen)),
+    forced.size > 0 &&
+      'The keys that are left keep their part of a transaction whose other keys are undone. Correct them.',
+    nonAtomicKeys > 0 &&
+      `The transactions of ${nonAtomicKeys} keys are too large or too connected for one request. Readers can see them undone in part while the command runs.`,
+  ].flatMap((warning) => (warning ? `WARNING: ${warning}` : []));
+
+const selectionWarnings = (selection: Selection, chosen: readonly string[] | undefined): (string | false)[] => {
+  const { clients, hasIncrements, mayShareIds, meetsOtherUndo } = selection;
   const ids = [...clients.keys()];
   const idle = clients.has('others') ? [] : (chosen ?? []).filter((start) => !ids.some((id) => id.startsWith(start)));
   return [
@@ -93,14 +112,7 @@ export const planWarnings = (plan: UndoPlan, chosen: readonly string[] | undefin
     clients.has('none') && NO_ID_WARNING,
     chosen !== undefined && mayShareIds && SHARED_ID_WARNING,
     hasIncrements && 'The writes include increments. A counter that is set back returns the same numbers again.',
-    forced.size > 0 &&
-      'The keys that are left keep their part of a transaction whose other keys are undone. Correct them.',
     meetsOtherUndo &&
       'Some keys are left because an undo with another selection has written them or their transactions. Undo that one first, and then select its writes too.',
-    hasUnfinishedOutside &&
-      writeCount(plan.counts) > 0 &&
-      'An undo under another prefix was interrupted. If it is still unfinished and its transactions reach into this prefix, repeat it first: this plan would keep it from finishing.',
-    nonAtomicKeys > 0 &&
-      `The transactions of ${nonAtomicKeys} keys are too large or too connected for one request. Readers can see them undone in part while the command runs.`,
-  ].flatMap((warning) => (warning ? `WARNING: ${warning}` : []));
+  ];
 };

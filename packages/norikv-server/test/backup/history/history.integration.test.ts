@@ -7,7 +7,7 @@ import { clientOf, countChanges, effectOf } from '../../../src/backup/history/ch
 import { History } from '../../../src/backup/history/history.js';
 import { ScratchSpace } from '../../../src/backup/history/scratch-space.js';
 import type { BackupReader } from '../../../src/backup/repository/backup.js';
-import { UndoPlan } from '../../../src/backup/undo/plan.js';
+import { Selection } from '../../../src/backup/undo/selection.js';
 import { newAssignedId } from '../../../src/domain/kv/assigned-id.js';
 import { check, incrementOf, putOf, touchOf, txnOf } from '../../core/txns.js';
 import { bytesOf, operation, SourceGroups, START_MS, textOf } from '../restore/source-groups.js';
@@ -53,12 +53,12 @@ const open = async (groupCount = 1) => {
         return lines;
       },
       async plan(clients: string[] = []) {
-        const { steps, left, guessedKeys } = await UndoPlan.make(history, scratch, {
+        const { plan, guessedKeys } = await Selection.of(history, scratch, {
           clients,
-          splitsTxns: false,
+          forces: 'none',
           includesLocks: false,
         });
-        const lines = [...steps, ...left].map(({ key, action, target }) =>
+        const lines = [...plan.steps, ...plan.left].map(({ key, action, target }) =>
           `${action} ${textOf(key)} ${target && action !== 'remove' ? textOf(target.value) : ''}`.trim(),
         );
         return [...lines.sort(), guessedKeys];
@@ -98,8 +98,8 @@ test('a client ID may be shared until all nodes mark those that they assign (rul
   const { source, send, write, backUp, read } = await open();
   const mayShareIds = async (since: string, until: string) => {
     const { history, scratch } = await read(since, until);
-    const choices = { clients: [CLIENT], splitsTxns: false, includesLocks: false };
-    return (await UndoPlan.make(history, scratch, choices)).mayShareIds;
+    const choices = { clients: [CLIENT], forces: 'none', includesLocks: false };
+    return (await Selection.of(history, scratch, choices)).mayShareIds;
   };
   backUp();
   await write('a', 'bad');
@@ -180,7 +180,7 @@ test('a claim or a renewal before the period shows a lock (rule 26)', async () =
   expect(await (await read('b1', 'b2')).plan()).toEqual(['lock a', 'lock b', 'restore c session', 0]);
 });
 
-test('a gap after the period is a guess only for keys that are absent on both sides (rule 26)', async () => {
+test('a gap after the period leaves the keys that are absent on both sides (rule 26)', async () => {
   const { source, write, backUp, read } = await open();
   for (const key of ['a1', 'a2', 'a3', 'b']) await write(key, 'old');
   backUp();
@@ -194,7 +194,7 @@ test('a gap after the period is a guess only for keys that are absent on both si
   const { history, plan } = await read('b1', 'b2', 'a');
   expect(history.gaps).toMatchObject([{ afterId: 'b2', beforeId: 'b3', phase: 'after' }]);
   expect(await plan()).toEqual(['changed a2', 'changed a3', 'restore a1 old', 0]);
-  expect(await (await read('b1', 'b2', 'b')).plan()).toEqual(['restore b old', 1]);
+  expect(await (await read('b1', 'b2', 'b')).plan()).toEqual(['gap b', 1]);
 });
 
 test('a change in a gap is a guess, and is left unless the selection covers all of the gap (rule 26)', async () => {

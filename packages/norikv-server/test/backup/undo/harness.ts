@@ -4,17 +4,18 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { systemClock } from 'nori-io';
 import { MemoryFileSystem } from 'nori-io/memory';
-import { sleep } from 'nori-testkit';
 import { Credentials, NoriClient } from 'norikv-client';
 import { expect, onTestFinished } from 'vitest';
 import type { Archive } from '../../../src/backup/history/archive.js';
 import { History } from '../../../src/backup/history/history.js';
 import { ScratchSpace } from '../../../src/backup/history/scratch-space.js';
 import { Repository } from '../../../src/backup/repository/repository.js';
-import { type ConditionalWrite, type Part, UndoRun } from '../../../src/backup/undo/apply.js';
-import { type UndoChoices, UndoPlan } from '../../../src/backup/undo/plan.js';
+import { UndoJournal } from '../../../src/backup/repository/undo-journal.js';
+import type { ConditionalWrite } from '../../../src/backup/undo/apply.js';
+import type { Selection, UndoChoices } from '../../../src/backup/undo/selection.js';
+import { unfinishedPlan } from '../../../src/backup/undo/stored-plan.js';
 import { openDestination } from '../../../src/cli/backup/destination.js';
-import { LiveCluster } from '../../../src/cli/history/live-cluster.js';
+import { UndoWork } from '../../../src/cli/history/undo-work.js';
 import { startTestCluster, type TestCluster } from '../../../src/testing.js';
 import { norikv } from '../../cli/norikv.js';
 import { bytesOf, textOf } from '../restore/source-groups.js';
@@ -36,65 +37,74 @@ export const stop = async (): Promise<void> => {
   rmSync(dir, { recursive: true, force: true });
 };
 
-export const backUp = async (name: string): Promise<void> =>
-  expect(await norikv(['backup', join(dir, name), '--endpoints', cluster.endpoints[0]])).toMatchObject({ code: 0 });
+export const backUp = async (name: string, ...options: string[]): Promise<void> =>
+  expect(await norikv(['backup', join(dir, name), '--endpoints', cluster.endpoints[0], ...options])).toMatchObject({
+    code: 0,
+  });
 
 export const backupCount = async (name: string): Promise<number> =>
   (await (await Repository.open(await openDestination(join(dir, name)))).list()).length;
 
-/** From b1 to b2, unless `from` and `to` give other positions. */
-export const planOf = async (
-  name: string,
-  text: string,
-  { from = 0, to = 1, ...choices }: Partial<UndoChoices> & { from?: number; to?: number } = {},
-  duringReplay?: () => Promise<void>,
-) => {
+type Choices = Partial<UndoChoices> & { from?: number; to?: number; isBack?: boolean };
+
+const journalOf = async (name: string) =>
+  UndoJournal.open(
+    await openDestination(join(dir, `journal-${Buffer.from(name).toString('hex')}`)),
+    { keys: [], allowsPlaintext: true },
+    crypto.randomUUID(),
+  );
+
+/**
+ * From b1 to b2, unless `from` and `to` give other positions. It continues an unfinished plan with that selection, and
+ * abandons one with another.
+ */
+export const planOf = async (name: string, text: string, choices: Choices = {}, afterReplay?: () => Promise<void>) => {
+  const { from = 0, to = 1, clients = [], forces = 'none', includesLocks = false, isBack = false } = choices;
   const repository = await Repository.open(await openDestination(join(dir, name)));
   const archive: Archive = { backups: await repository.list(), read: (id: string) => repository.read(id) };
   const backups = await Promise.all(archive.backups.map(async ({ id }) => (await archive.read(id)).backup));
   const scratch = await ScratchSpace.open({ fs: new MemoryFileSystem(), clock: systemClock }, '/scratch');
   onTestFinished(() => scratch.close());
-  const prefix = bytesOf(text);
   const period = { since: backups[from], until: backups[to] };
   const client = await NoriClient.connect(cluster.clientOptions);
   onTestFinished(() => client.close());
   const { endpoints } = cluster;
   const session = { endpoints, timeoutMs: 60_000, credentials: async () => new Credentials({ endpoints }, {}) };
-  const { archive: extended, cluster: live } = await LiveCluster.attach(archive, prefix, {
-    client,
-    session,
-    scratch,
+  // Tests undo under several prefixes at once, so each has its own journal.
+  const journal = await journalOf(`${name} ${text.split(':')[0]}`);
+  const options = JSON.stringify([text, from, to, clients]);
+  const stored = await unfinishedPlan(journal);
+  if (stored !== undefined && stored.options !== options) await journal.end();
+  let pending = afterReplay;
+  const work = await UndoWork.open({
+    ...{ client, session, scratch, journal, archive, prefix: bytesOf(text) },
+    async readHistory(query, extended) {
+      const history = await History.read({ ...query, archive: extended, scratch, period });
+      await pending?.();
+      pending = undefined;
+      return history;
+    },
   });
-  if (duringReplay) await live.following(scratch, () => duringReplay().then(() => sleep(20)), 1);
-  const history = await History.read({ archive: extended, scratch, prefix, period, isKey: false, hasValues: true });
-  for await (const changes of live.catchUp()) for (const change of changes) history.addLater(change);
-  const plan = await UndoPlan.make(history, scratch, {
-    clients: [],
-    splitsTxns: false,
-    includesLocks: false,
-    ...choices,
-  });
+  let selection: Selection | undefined;
+  if (stored?.options === options) await work.resume(stored, isBack, forces);
+  else selection = await work.select({ clients, forces, includesLocks }, options);
+  const { plan } = work;
   const left = [...plan.left];
-  /** @param before runs just before each request */
-  const apply = async (before?: (writes: readonly ConditionalWrite[]) => Promise<unknown>) => {
-    const write = async (writes: readonly ConditionalWrite[], part?: Part) => {
+  /** @param before runs just before each request, and `after` before its result is known */
+  const apply = async (before?: (writes: readonly ConditionalWrite[]) => unknown, after?: () => unknown) => {
+    const write = work.cluster.write.bind(work.cluster);
+    work.cluster.write = async (writes, part) => {
       await before?.(writes);
-      return live.write(writes, part);
+      const result = await write(writes, part);
+      await after?.();
+      return result;
     };
-    const run = new UndoRun(
-      plan,
-      { catchUp: () => live.catchUp(), newSetId: () => live.newSetId(), write },
-      scratch,
-      async (steps) => void left.push(...steps),
-    );
-    await run.run();
-    return { ...run.counts, torn: tornOf(plan), left: left.map(({ key }) => textOf(key)) };
+    if (!work.isRefused) await work.apply(async (steps) => void left.push(...steps));
+    const { counts } = work.run ?? plan;
+    return { ...counts, torn: plan.torn.size, isStored: work.isStored, left: left.map(({ key }) => textOf(key)) };
   };
-  return { plan, apply };
+  return { plan, selection, apply };
 };
-
-export const tornOf = ({ torn }: UndoPlan) =>
-  [...torn.values()].map(({ isCertain }) => (isCertain ? 'yes' : 'maybe')).join();
 
 /** Rejects each request after the first `count`. */
 export const interruptAfter = (count: number) => {

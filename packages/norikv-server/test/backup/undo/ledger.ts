@@ -21,10 +21,11 @@ const STEPS: readonly (readonly [Payment, number, Payment, Payment])[] = [
 ];
 
 export class Ledger {
-  readonly prefix: string;
+  prefix: string;
   readonly steps: { before: Payment; requests: number; between: Payment; afterwards: Payment };
   readonly #rng: Rng;
-  readonly #accounts: string[];
+  readonly #seed: number;
+  #accounts: string[];
   /** What the bad and the good client have added to each key. */
   readonly #charged = new Map<string, number>();
   readonly #paid = new Map<string, number>();
@@ -40,7 +41,15 @@ export class Ledger {
     ];
     this.#rng = rng;
     this.steps = { before, requests, between, afterwards };
-    this.prefix = rng.chance(0.5) ? `{ledger${seed}}:` : `ledger${seed}:`;
+    this.#seed = seed;
+  }
+
+  /** Moves to new accounts. */
+  reset(name: string): void {
+    const rng = this.#rng;
+    this.#charged.clear();
+    this.#paid.clear();
+    this.prefix = rng.chance(0.5) ? `{${name}${this.#seed}}:` : `${name}${this.#seed}:`;
     this.#accounts = Array.from({ length: rng.pick([600, 1000, 1200]) }, (_, at) => this.prefix + (1000 + at));
   }
 

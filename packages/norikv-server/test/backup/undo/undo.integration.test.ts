@@ -2,7 +2,7 @@
 import { Rng, roundsFromEnv, seedFromEnv, sleep } from 'nori-testkit';
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
 import { textOf } from '../restore/source-groups.js';
-import { backUp, bad, cluster, good, planOf, start, stop } from './harness.js';
+import { backUp, bad, cluster, good, interruptAfter, planOf, start, stop } from './harness.js';
 import { HOUR_MS, Model, type State, type Write } from './model.js';
 
 vi.setConfig({ testTimeout: 120_000, hookTimeout: 300_000 });
@@ -105,8 +105,9 @@ describe('random histories', () => {
 
   test.each(scenarios)('an undo beside other writers equals the model, seed $seed (rule 26)', async (scenario) => {
     const { model, rng, prefix, splitsTxns, seed } = scenario;
-    badId ??= [...(await planOf('random', 'marker')).plan.clients.keys()][0];
-    const choices = { splitsTxns, clients: { all: [], bad: [badId], rest: ['none'] }[scenario.selects] };
+    badId ??= [...(await planOf('random', 'marker')).selection.clients.keys()][0];
+    const forces = splitsTxns ? 'all' : 'none';
+    const choices = { forces, clients: { all: [], bad: [badId], rest: ['none'] }[scenario.selects] };
     await scenario.write(2, 'logged');
     const { apply } = await planOf('random', prefix, choices, () => scenario.write(1, 'watched'));
     await scenario.write(1, 'watched');
@@ -128,18 +129,19 @@ describe('random histories', () => {
 });
 
 describe('directed histories', () => {
-  const LARGE = ['interrupted:', 'changed:', 'raced:', 'unmarked:'];
+  const LARGE = ['interrupted:', 'changed:', 'raced:', 'twice:'];
   const LARGE_KEYS = 600;
+  const DELETED = ['waiting:', 'racing:', 'delete:', 'txn:', 'absent:'];
 
   beforeAll(async () => {
-    for (const key of ['waiting:k', 'racing:k', 'touched:k']) await good.put(key, 'old');
+    for (const key of [...DELETED, 'touched:'].map((prefix) => `${prefix}k`)) await good.put(key, 'old');
     await good.lock('held:lock', { ttlMs: HOUR_MS, value: 'host' });
     const released = await good.lock('held:released', { ttlMs: HOUR_MS, value: 'host' });
     await good.lock('held:unnamed', { ttlMs: HOUR_MS });
     await good.put('held:session', 'data', { ttlMs: HOUR_MS });
     await backUp('directed');
     await released.release();
-    for (const prefix of ['waiting:', 'racing:', 'held:']) await bad.deletePrefix(prefix);
+    for (const prefix of [...DELETED, 'held:']) await bad.deletePrefix(prefix);
     await bad.lock('held:new', { ttlMs: HOUR_MS, value: 'host' });
     await bad.put('touched:k', 'bad');
     for (const prefix of LARGE) {
@@ -190,7 +192,7 @@ describe('directed histories', () => {
     expect(await (await planOf('directed', 'interrupted:')).apply()).toMatchObject({
       remove: 100,
       undone: 500,
-      torn: '',
+      torn: 0,
       left: [],
     });
     expect(await good.count({ prefix: 'interrupted:' })).toBe(0);
@@ -199,20 +201,36 @@ describe('directed histories', () => {
   test('such a transaction is left whole if a key changes after the plan (rule 26)', async () => {
     const { apply } = await planOf('directed', 'changed:');
     await good.put('changed:99', 'newer');
-    expect(await apply()).toMatchObject({ remove: 0, changed: 1, transaction: LARGE_KEYS - 1, torn: '' });
+    expect(await apply()).toMatchObject({ remove: 0, changed: 1, transaction: LARGE_KEYS - 1, torn: 0 });
   });
 
   test('such a transaction is reported if a key changes between its requests (rule 26)', async () => {
     const { apply } = await planOf('directed', 'raced:');
-    expect(await apply(() => good.put('raced:99', 'newer'))).toMatchObject({ remove: 500, torn: 'yes' });
+    expect(await apply(() => good.put('raced:99', 'newer'))).toMatchObject({ remove: 500, torn: 1 });
   });
 
-  test('a set that the undo of release 0.6.0 has begun is reported (rule 26)', async () => {
-    const { entries } = await good.page({ prefix: 'unmarked:', limit: 500, as: 'text' });
-    await good.txn({
-      checks: entries.map(({ key, version }) => ({ key, version })),
-      writes: entries.map(({ key }) => ({ type: 'delete', key })),
-    });
-    expect(await (await planOf('directed', 'unmarked:')).apply()).toMatchObject({ remove: 0, torn: 'maybe' });
+  test.each([
+    ['delete:', (key) => good.delete(key)],
+    ['txn:', (key) => good.txn({ checks: [{ key, absent: true }], writes: [{ type: 'delete', key }] })],
+  ])('the delete of an absent key just before its restore wins (%s) (rule 26)', async (prefix, remove) => {
+    const { apply } = await planOf('directed', prefix);
+    const result = await apply(([{ kind }]) => kind === 'put' && remove(`${prefix}k`));
+    expect(result).toMatchObject({ restore: 0, left: [`${prefix}k`] });
+    expect(await good.get(`${prefix}k`)).toBeUndefined();
+  });
+
+  test('an absent key that is deleted after the plan is not written at all (rule 26)', async () => {
+    const { apply } = await planOf('directed', 'absent:');
+    await good.delete('absent:k');
+    expect(await apply(interruptAfter(0))).toMatchObject({ left: ['absent:k'] });
+  });
+
+  test('a command stops once another has continued its plan (rule 26)', async () => {
+    const first = await planOf('directed', 'twice:');
+    await expect(first.apply(interruptAfter(1))).rejects.toThrow('lost');
+    const [forward, back] = [await planOf('directed', 'twice:'), await planOf('directed', 'twice:', { isBack: true })];
+    expect(await back.apply()).toMatchObject({ restore: 500, torn: 0, isStored: false });
+    await expect(forward.apply()).rejects.toMatchObject({ code: 'UNDO_CONFLICT' });
+    expect(await good.count({ prefix: 'twice:' })).toBe(LARGE_KEYS);
   });
 });

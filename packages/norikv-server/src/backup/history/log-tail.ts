@@ -3,28 +3,38 @@ import { crc32c } from 'nori-io';
 import type { GroupId } from '../../domain/cluster/groups.js';
 import { timestampOf } from '../../domain/kv/timed-position.js';
 import { BackupError } from '../backup-error.js';
-import type { Archive } from '../history/archive.js';
-import type { ExternalSort } from '../history/external-sort.js';
-import type { ScratchSpace } from '../history/scratch-space.js';
 import type { ArchivedGroup, BackupDraft, BackupReader, EntryRun } from '../repository/backup.js';
 import { encodeEntries, LogDecoder } from '../repository/log-stream.js';
 import type { ReadSessionOptions } from '../take/read-session.js';
 import { BackupRun } from '../take/take-backup.js';
+import type { Archive } from './archive.js';
+import type { ExternalSort } from './external-sort.js';
+import type { ScratchSpace } from './scratch-space.js';
+
+type OnEntry = (group: GroupId, entry: EntryRun['entries'][number]) => void;
+
+export class LogGapError extends BackupError {
+  constructor() {
+    super('ARCHIVE_GAP', "The nodes' logs do not continue the latest backup.");
+  }
+}
 
 /**
  * Takes an incremental backup into a temporary file. It needs an admin.
- * @throws BackupError `ARCHIVE_GAP` if the logs do not continue the archive, or what {@link BackupRun.copy} throws
+ * @param onEntry receives each entry that it adds
+ * @throws LogGapError, or what {@link BackupRun.copy} throws
  */
 export const withLogTail = async (
   archive: Archive,
   scratch: ScratchSpace,
   options: Omit<ReadSessionOptions, 'clock' | 'signal'>,
+  onEntry?: OnEntry,
 ): Promise<Archive> => {
   const base = await archive.read(archive.backups.at(-1)!.id);
   const { backup: latest } = base;
   const groups = new Map(latest.groups);
   const tail = await scratch.newSort();
-  const writer = { latest, changesKey: false, begin: () => draftOf(groups, tail), check: async () => true };
+  const writer = { latest, changesKey: false, begin: () => draftOf(groups, tail, onEntry), check: async () => true };
   const run = new BackupRun({
     ...options,
     ...scratch.environment,
@@ -54,11 +64,11 @@ export const withLogTail = async (
 };
 
 const refuse = (): never => {
-  throw new BackupError('ARCHIVE_GAP', "The nodes' logs do not continue the latest backup.");
+  throw new LogGapError();
 };
 
 /** A draft that takes only entries. */
-const draftOf = (groups: Map<GroupId, ArchivedGroup>, tail: ExternalSort): BackupDraft => ({
+const draftOf = (groups: Map<GroupId, ArchivedGroup>, tail: ExternalSort, onEntry?: OnEntry): BackupDraft => ({
   position: (group) => groups.get(group)?.position,
   end: (group) => groups.get(group),
   setTime(group, timeMs) {
@@ -67,6 +77,7 @@ const draftOf = (groups: Map<GroupId, ArchivedGroup>, tail: ExternalSort): Backu
   },
   async addEntries(group, entries) {
     const end = groups.get(group)!;
+    for (const entry of entries) onEntry?.(group, entry);
     const bytes = encodeEntries(entries);
     tail.add(Buffer.from(String(group)), bytes);
     const { term, index, data } = entries.at(-1)!;

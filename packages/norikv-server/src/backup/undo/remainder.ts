@@ -1,0 +1,154 @@
+import { live } from '../../core/state-machine/txn-evaluation.js';
+import { keyText } from '../../domain/codec/byte-text.js';
+import type { Version } from '../../domain/kv/version.js';
+import type { History, KeyChange } from '../history/history.js';
+import type { ScratchSpace } from '../history/scratch-space.js';
+import { isUndo } from '../history/undo-mark.js';
+import type { UndoJournal } from '../repository/undo-journal.js';
+import { type ConditionalWrite, repeatOf } from './apply.js';
+import { areAlike } from './damage.js';
+import { type ForcedSets, UndoPlan } from './plan.js';
+import { actionAt, isLeft, type LeftReason, type Step } from './step.js';
+import { type PlanHeader, readPlan, type StoredKey } from './stored-plan.js';
+
+/** What the history shows of a key after the period. */
+interface Sequel {
+  last?: KeyChange | undefined;
+  /** The change before the last one. */
+  previous?: KeyChange | undefined;
+  /** The last write of an undo, unless a change of unknown origin has followed. */
+  undo?: KeyChange | undefined;
+  isChangedByOthers?: boolean;
+}
+
+const isUnknown = ({ isInGap, origin }: KeyChange): boolean => isInGap || origin.source === 'cluster';
+const isSame = (a: Version | undefined, b: Version | undefined): boolean =>
+  a?.term === b?.term && a?.index === b?.index;
+
+/**
+ * What remains of a stored plan, or of its inverse (docs/rules.md, 26).
+ *
+ * The journal lacks the outcome of the requests that were in flight, and all that other clients have done since. So:
+ *
+ *  1. Read the steps and the history side by side, in the order of the keys.
+ *  2. A request in doubt was applied if the log has its mark. Where the log is missing, the key's state decides.
+ *  3. Leave a key that another client has changed, and an absent one that it may have deleted unseen.
+ */
+export class Remainder {
+  readonly plan: UndoPlan;
+  /** They make the changes again that writes of the plan have overtaken. */
+  readonly repairs: ConditionalWrite[] = [];
+  readonly #isBack: boolean;
+  readonly #nowMs: number;
+
+  private constructor(plan: UndoPlan, isBack: boolean, nowMs: number) {
+    this.plan = plan;
+    this.#isBack = isBack;
+    this.#nowMs = nowMs;
+  }
+
+  /** @param history must reach the present. Without one, only the plan's torn sets are of use. */
+  static async of(
+    { journal, header }: { readonly journal: UndoJournal; readonly header: PlanHeader },
+    history: History | undefined,
+    scratch: ScratchSpace,
+    { isBack, forces }: { readonly isBack: boolean; readonly forces: ForcedSets },
+  ): Promise<Remainder> {
+    const plan = await UndoPlan.open(scratch, header.txnCount);
+    const remainder = new Remainder(plan, isBack, scratch.environment.clock.now());
+    const keys = await readPlan(journal, scratch);
+    let next = keys.next().value;
+    let text = '';
+    let sequel: Sequel | undefined;
+    const addKeysBefore = (end?: string): void => {
+      for (; next !== undefined && (end === undefined || next.text < end); next = keys.next().value)
+        remainder.#add(next, next.text === text ? sequel : undefined);
+    };
+    await history?.forEachChange((change) => {
+      if (keyText(change.key) !== text) {
+        addKeysBefore(keyText(change.key));
+        text = keyText(change.key);
+        sequel = {};
+      }
+      if (change.origin.phase === 'after') follow(sequel!, change);
+    });
+    addKeysBefore();
+    for (const txn of isBack ? [] : header.torn) plan.sets.mark(txn, 'undone');
+    await plan.end(forces);
+    return remainder;
+  }
+
+  /** @param sequel undefined if the history lacks the key, as after a prune */
+  #add({ step, progress }: StoredKey, sequel: Sequel | undefined): void {
+    const { plan } = this;
+    if (isLeft(step.action)) {
+      if (!this.#isBack) plan.add({ ...step, txn: 0 });
+      return;
+    }
+    const { last, undo } = sequel ?? {};
+    let { isUndone, version } = progress ?? { isUndone: false, version: step.expected };
+    let isInDoubt = progress !== undefined && progress.doubt !== 'no';
+    if (isInDoubt && sequel !== undefined) {
+      const hasMoved = last !== undefined && isUnknown(last) && !isSame(last.after, version);
+      const isAtGoal = hasMoved && areAlike(last.after, isUndone ? step.expected : step.target);
+      const own = undo !== undefined && !isSame(undo.after, version) ? undo : isAtGoal ? last : undefined;
+      // A key that is absent on both sides of a gap may have been restored and deleted in it.
+      const mayHideWrite = !!last?.isInGap && last.after === undefined && step.action !== 'rewrite';
+      isInDoubt = own === undefined && (hasMoved || mayHideWrite);
+      if (own !== undefined) {
+        isUndone = !isUndone;
+        version = own.after;
+      }
+    }
+    const { txn } = step;
+    plan.sets.mark(txn, 'unfinished');
+    plan.sets.mark(txn, 'hasEffect');
+    // The delete of an absent key leaves no trace in a gap, and gives the same state either way.
+    const isVoid = step.expected === undefined && step.target === undefined;
+    if (!isVoid && (!isInDoubt || progress!.doubt === 'part')) {
+      if (isUndone || isInDoubt) plan.sets.mark(txn, 'undone');
+      if (!isUndone || isInDoubt) plan.sets.mark(txn, 'kept');
+    }
+    const [state, other] = isUndone ? [step.target, step.expected] : [step.expected, step.target];
+    const expected = version && state && { ...state, term: version.term, index: version.index };
+    const write: Step = { ...step, action: step.action === 'rewrite' ? 'rewrite' : 'restore', expected, target: other };
+    const reason = isInDoubt ? 'gap' : this.#reasonToLeave(write, sequel);
+    if (isInDoubt || isUndone === this.#isBack) plan.add({ ...write, action: reason ?? actionAt(write, this.#nowMs) });
+    else plan.add({ ...write, txn: 0, action: (progress && this.#checkWritten(write, sequel ?? {})) ?? 'undone' });
+  }
+
+  #reasonToLeave({ expected, target }: Step, sequel: Sequel | undefined): LeftReason | undefined {
+    const last = sequel?.last;
+    const mayBeUnseen = last === undefined ? sequel === undefined : last.isInGap;
+    const current = last?.after;
+    if (sequel?.isChangedByOthers) return 'changed';
+    if (
+      current !== undefined &&
+      isUnknown(last!) &&
+      (last!.kind === 'touch' || !isSame(current, expected) || !areAlike(current, expected))
+    )
+      return 'changed';
+    if (live(expected, this.#nowMs)) return last !== undefined && current === undefined ? 'changed' : undefined;
+    return mayBeUnseen && live(target, this.#nowMs) ? 'gap' : undefined;
+  }
+
+  /** Returns a reason to list a key that the plan's last write has or may have revived. @param inverse that of the write */
+  #checkWritten({ key, expected, target }: Step, { last, previous }: Sequel): LeftReason | undefined {
+    if (expected === undefined || last === undefined || !isSame(last.after, expected) || last.kind !== 'put')
+      return undefined;
+    if (last.isInGap) return live(target, this.#nowMs) ? undefined : 'overtaken';
+    if (previous === undefined || previous.isInGap || isUndo(previous.origin)) return undefined;
+    const isDeleted = previous.kind === 'delete' && !isUnknown(previous);
+    if (isDeleted || previous.kind === 'touch')
+      this.repairs.push(repeatOf({ key: key.slice(), value: expected.value }, expected, previous.after));
+    return isDeleted ? 'changed' : undefined;
+  }
+}
+
+const follow = (sequel: Sequel, change: KeyChange): void => {
+  sequel.previous = sequel.last;
+  sequel.last = change;
+  if (isUndo(change.origin)) sequel.undo = change;
+  else if (!isUnknown(change)) sequel.isChangedByOthers = true;
+  else if (change.before !== change.after) sequel.undo = undefined;
+};

@@ -98,8 +98,8 @@ export const TRANSACTION_MUTANTS: readonly WorldMutant[] = [
     'A watch resumes at the last entry of its cursor instead of after it (rule 15).',
     patch(
       'core/watch/watch-plan',
-      '{ positions: this.#positionsOf(cursor, plan), starts };',
-      '{ positions: this.#positionsOf(cursor, plan).map(({ term, index }) => ({ term, index: Math.max(2, index - 1) })), starts };',
+      '{ positions: this.#positionsOf(cursor, plan), starts, mayBeTorn };',
+      '{ positions: this.#positionsOf(cursor, plan).map(({ term, index }) => ({ term, index: Math.max(2, index - 1) })), starts, mayBeTorn };',
     ),
   ),
   mutant(

@@ -199,6 +199,9 @@ test('a held cluster logs no copies, and its watches become whole when the level
   await settle();
   expect([held.last.whole, held.changes.length]).toEqual([undefined, 2]);
   expect(machines().some((machine) => machine?.logsCopies)).toBe(false);
+  const { cursor } = held.last;
+  for (let i = 0; i < 24; i++) await putAll([a, h], `${i % 10}`.repeat(100_000));
+  await settle();
   cluster.start('n3', { disk: cluster.nodes.n3.kill() });
   await cluster.until(() => isReady(cluster.nodes.n3) && held.error !== undefined);
   expect(held.error.code).toBe('UNAVAILABLE');
@@ -206,4 +209,13 @@ test('a held cluster logs no copies, and its watches become whole when the level
   await putAll([a, h], '2');
   await settle();
   expect([whole.last.whole, statesOf(whole, [a, h])]).toEqual([true, ['22']]);
+
+  // The backlog from before the level has no copies, also for a watch that resumes within it.
+  const late = await syncedWatcher(cluster, 'n1', { keys: [a, h], cursor });
+  const first = late.batches.find(({ changes }) => changes.length > 0);
+  const later = await syncedWatcher(cluster, 'n2', { keys: [a, h], cursor: first.cursor });
+  for (const { batches, last } of [late, later]) {
+    const backlog = batches.filter(({ changes }) => changes.length > 0).slice(0, -1);
+    expect([new Set(backlog.map(({ whole }) => whole)), last.whole]).toEqual([new Set([undefined]), true]);
+  }
 }, 30_000);

@@ -32,7 +32,7 @@ export interface WatchPlan {
 }
 
 /** Where a watch continues. On a node with one group, there may be too many positions. */
-export interface WatchOrigin extends Pick<Cursor, 'starts' | 'load'> {
+export interface WatchOrigin extends Pick<Cursor, 'starts' | 'mayBeTorn' | 'load'> {
   /** Undefined for a group that the watch has not followed so far. */
   readonly positions: readonly (TimedPosition | undefined)[];
 }
@@ -106,7 +106,9 @@ export class WatchPlanner {
   #originOf(cursor: Cursor, plan: WatchPlan): WatchOrigin | undefined {
     const { load } = cursor;
     const starts = plan.parts ? cursor.starts : undefined;
-    if (load === undefined) return { positions: this.#positionsOf(cursor, plan), starts };
+    // A cursor with one position is from before a split, after which every decision has its copies.
+    const mayBeTorn = plan.parts && (starts === undefined ? cursor.positions.length > 1 : cursor.mayBeTorn);
+    if (load === undefined) return { positions: this.#positionsOf(cursor, plan), starts, mayBeTorn };
     if (
       cursor.rangesHash === plan.rangesHash &&
       load.finished > plan.ranges.keys.length + plan.ranges.prefixes.length

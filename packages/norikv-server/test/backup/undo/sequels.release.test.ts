@@ -83,12 +83,12 @@ test('an abandoned undo tears its set under any prefix, until a later run has un
 test("an application's writes that return the remaining keys do not finish a set (rule 26)", async () => {
   const keys = Array.from({ length: 650 }, (_, at) => `same:${1000 + at}`);
   const incident = await during('same', () => putAll(keys, 'bad'));
-    await expect(undo('same', incident, interruptAfter(1))).rejects.toThrow('lost');
-    const { entries } = await good.page({ prefix: 'same:', limit: 500, as: 'text' });
-    await good.txn({
-      checks: entries.map(({ key, version }) => ({ key, version })),
-      writes: entries.map(({ key }) => ({ type: 'delete', key })),
-    });
+  await expect(undo('same', incident, interruptAfter(1))).rejects.toThrow('lost');
+  const { entries } = await good.page({ prefix: 'same:', limit: 500, as: 'text' });
+  await good.txn({
+    checks: entries.map(({ key, version }) => ({ key, version })),
+    writes: entries.map(({ key }) => ({ type: 'delete', key })),
+  });
   expect(await undo('same', incident)).toMatchObject({ torn: 1 });
   expect(await undo('same', { ...incident, forces: 'torn' })).toMatchObject({ changed: 150 });
 });

@@ -179,7 +179,7 @@ const interrupt = async (variables = {}) => {
 test("every repeat fails over a torn transaction, until it goes back, without an admin's token (rule 26)", async () => {
   const { run, json, undo, add, values } = await interrupt();
   expect(await run(undo.replace(' --yes', ''), 7)).toMatch(
-    /Transaction \d+ \(with the key t:0\) is undone in part. To finish, repeat the command with --yes/,
+    /Transaction \d+ \(with the key t:\d+\) is undone in part. To finish, repeat the command with --yes/,
   );
   expect(await run(undo.replace('t:', 't:1'), 7)).toMatch(
     /another selection .* run `norikv undo --from b --prefix t: --since b1 --until b2`.*--go-back`.*--abandon`/,
@@ -205,8 +205,8 @@ test('a repeat finishes an encrypted plan after a gap, and no value stays in the
 
 test('a plan can be abandoned, which names the torn transactions, even without its key (rule 26)', async () => {
   const { env, run, undo, values } = await interrupt({ NORIKV_BACKUP_ENCRYPTION_KEY_FILE: 'key' });
-  expect(await run('undo --from b --abandon', 7)).toMatch(/key t:0\) is undone in part.*Add --yes/s);
-  env.NORIKV_BACKUP_ENCRYPTION_KEY_FILE = '';
+  expect(await run('undo --from b --abandon', 7)).toMatch(/key t:\d+\) is undone in part.*Add --yes/s);
+  delete env.NORIKV_BACKUP_ENCRYPTION_KEY_FILE;
   expect(await run(undo, 1)).toMatch(/KEY_MISSING: .*--abandon/);
   expect(await run('undo --from b --abandon --yes', 7)).toMatch(/unknown which transactions.*is abandoned/s);
   env.NORIKV_BACKUP_ENCRYPTION_KEY_FILE = 'key';

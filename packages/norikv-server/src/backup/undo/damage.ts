@@ -55,9 +55,12 @@ export class Damage {
       // An undo has seen every earlier delete of the keys that it has written.
       this.wasAbsentInGap = false;
     }
+    // Without its mark, going back still makes the set whole. But it counts as a later write, which it may be.
+    const mayBeUndo = this.later === 'nothing' && (change.origin.undo !== 'no' || change.isInGap);
+    const takesBack = mayBeUndo && undos.length > 0 && restores(change, undos.at(-1)!.before, nowMs);
+    if (takesBack) undos.pop();
     if (this.later === 'nothing' && isUndo(change.origin)) {
-      if (undos.length > 0 && restores(change, undos.at(-1)!.before, nowMs)) undos.pop();
-      else undos.push(change);
+      if (!takesBack) undos.push(change);
     } else if (this.later !== 'replaced') {
       // That includes the delete of an absent key: without the damage, it would have deleted the old value.
       this.later = change.kind === 'put' || change.kind === 'delete' ? 'replaced' : 'extended';

@@ -55,6 +55,10 @@ func (e *Error) withKeys(keys ...string) *Error {
 		label = ". Keys: "
 	}
 	named := *e
+	switch e.Code {
+	case ErrVersionMismatch, ErrAlreadyExists, ErrOutOfRange, ErrNotANumber:
+		named.Key = keys[0]
+	}
 	named.Message = strings.TrimSuffix(e.Message, ".") + label + strings.Join(texts, ", ")
 	return &named
 }

@@ -25,7 +25,7 @@ const (
 	ErrVersionMismatch Code = "VERSION_MISMATCH"
 	// ErrAlreadyExists means that the IfAbsent condition failed. [Error.Current] is the key's version.
 	ErrAlreadyExists Code = "ALREADY_EXISTS"
-	// ErrCrossShard means that an atomic batch spans shards. Use [Client.Txn], or a common hash tag.
+	// ErrCrossShard is a code of the protocol that no call returns.
 	ErrCrossShard Code = "CROSS_SHARD"
 	// ErrNotLeader means that no leader was found before the deadline. Retry later.
 	ErrNotLeader Code = "NOT_LEADER"
@@ -117,6 +117,8 @@ type Error struct {
 	Code Code
 	// Message is a human-readable description.
 	Message string
+	// Key is the key of a failed condition or increment.
+	Key string `json:",omitzero"`
 	// Current is the key's version for ErrVersionMismatch and ErrAlreadyExists. It is zero if the key does not exist.
 	Current Version
 	// RetryAfter is the retry delay that the node requested, or 0. For ErrOutOfRange it is the time until ExpiresAt.

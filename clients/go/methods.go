@@ -252,8 +252,7 @@ func Delete(key string, options ...DeleteOption) Operation {
 	return remove
 }
 
-// Atomic applies all operations or none. Their keys must share a shard: use a common hash tag, as in {user:42}:name and
-// {user:42}:mail. Conditions are evaluated against the state before the batch.
+// Atomic applies all operations or none. Conditions are evaluated against the state before the batch.
 func (c *Client) Atomic(ctx context.Context, operations ...Operation) ([]Result, error) {
 	rows, err := rowsOf(operations)
 	if err != nil {
@@ -262,8 +261,8 @@ func (c *Client) Atomic(ctx context.Context, operations ...Operation) ([]Result,
 	if len(rows) == 0 {
 		return []Result{}, nil
 	}
-	if i := slices.IndexFunc(rows, keepsTTL); i >= 0 {
-		return nil, invalid("operation %d has KeepTTL, which an atomic batch does not support; use Txn", i)
+	if needsTxn(rows) {
+		return c.writeAsTxn(ctx, rows)
 	}
 	k := newCall()
 	o := &operation{rows: rows, call: k}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/base64"
 	"hash/fnv"
+	"slices"
 	"strings"
 )
 
@@ -13,8 +14,9 @@ const (
 	pageLimitMax     = 10_000
 
 	// All SDKs share the format of a cursor, which is in clients/views.md.
-	cursorAscending  = 1
-	cursorDescending = 2
+	cursorDescending = 1
+	cursorBackward   = 2
+	cursorWithoutKey = 4
 	cursorHashBytes  = 4
 )
 
@@ -23,9 +25,11 @@ type Page struct {
 	Entries []Entry
 	// Cursor selects the next page. It is URL-safe, and empty on the last page.
 	Cursor string
+	// Previous is the cursor of the previous page. It is empty on the first page.
+	Previous string
 }
 
-// Page reads the entries after a cursor, or the first ones if the cursor is empty. The range's Limit is the size of the
+// Page reads the page that a cursor selects, or the first one if the cursor is empty. The range's Limit is the size of the
 // page: up to 10,000, or 100 if it is 0. The options are those of [Client.Scan], but it reads at one instant only
 // with [InSnapshot].
 //
@@ -49,17 +53,17 @@ func pageIn(ctx context.Context, source scanSource, keys Range, cursor string, o
 	if _, isClient := source.(*Client); isClient && !s.inSnapshot {
 		s.noSnapshot = true
 	}
-	if cursor = strings.TrimSpace(cursor); cursor != "" {
-		// Anyone can forge a cursor, so it may only narrow the range.
-		switch key := keys.keyOf(cursor); {
-		case key == "":
-			return Page{}, invalid("The cursor is not from a page with this prefix and direction; " +
-				"pass an empty one for the first page")
-		case keys.Reverse && (keys.End == "" || key < keys.End):
-			s.request.End = []byte(key)
-		case !keys.Reverse && key >= keys.Start:
-			s.request.Start, s.request.StartExclusive = []byte(key), true
-		}
+	from, err := keys.positionOf(strings.TrimSpace(cursor))
+	if err != nil {
+		return Page{}, err
+	}
+	// Anyone can forge a cursor, so it may only narrow the range.
+	switch s.request.Reverse = keys.Reverse != from.isBackward; {
+	case from.key == "":
+	case s.request.Reverse && (keys.End == "" || from.key < keys.End):
+		s.request.End = []byte(from.key)
+	case !s.request.Reverse && from.key >= string(s.request.Start):
+		s.request.Start, s.request.StartExclusive = []byte(from.key), true
 	}
 	entries := []Entry{}
 	err = source.runScan(ctx, s, s.eachEntry(func(entry Entry, _ error) bool {
@@ -69,32 +73,63 @@ func pageIn(ctx context.Context, source scanSource, keys Range, cursor string, o
 	if err != nil {
 		return Page{}, err
 	}
-	if len(entries) <= size {
-		return Page{Entries: entries}, nil
+	var onward, back string
+	if len(entries) > size {
+		entries = entries[:size]
+		onward = keys.cursorAt(pagePosition{from.isBackward, entries[size-1].Key})
 	}
-	return Page{entries[:size], keys.cursorAfter(entries[size-1].Key)}, nil
+	if from.key != "" {
+		opposite := pagePosition{isBackward: !from.isBackward}
+		if len(entries) > 0 {
+			opposite.key = entries[0].Key
+		}
+		back = keys.cursorAt(opposite)
+	}
+	if from.isBackward {
+		slices.Reverse(entries)
+		return Page{Entries: entries, Cursor: back, Previous: onward}, nil
+	}
+	return Page{Entries: entries, Cursor: onward, Previous: back}, nil
 }
 
-func (r Range) cursorAfter(key string) string {
-	cursor := []byte{cursorAscending}
+// pagePosition is where a page begins, and whether it extends towards the start of the listing. Without a key, it
+// begins at an end.
+type pagePosition struct {
+	isBackward bool
+	key        string
+}
+
+func (r Range) cursorAt(position pagePosition) string {
+	cursor := []byte{1}
 	if r.Reverse {
-		cursor[0] = cursorDescending
+		cursor[0] += cursorDescending
+	}
+	if position.isBackward {
+		cursor[0] += cursorBackward
+	}
+	if position.key == "" {
+		cursor[0] += cursorWithoutKey
 	}
 	hash := fnv.New32a()
 	hash.Write(cursor)
-	hash.Write(bytesOf(key))
-	return base64.RawURLEncoding.EncodeToString(hash.Sum(append(cursor, strings.TrimPrefix(key, r.Prefix)...)))
+	hash.Write(bytesOf(cmp.Or(position.key, r.Prefix)))
+	return base64.RawURLEncoding.EncodeToString(hash.Sum(append(cursor, strings.TrimPrefix(position.key, r.Prefix)...)))
 }
 
-// keyOf returns the key of a cursor, or "" if the cursor is invalid.
-func (r Range) keyOf(cursor string) string {
-	decoded, err := base64.RawURLEncoding.DecodeString(cursor)
-	if err != nil || len(decoded) <= cursorHashBytes {
-		return ""
+func (r Range) positionOf(cursor string) (position pagePosition, err error) {
+	if cursor == "" {
+		return position, nil
 	}
-	key := r.Prefix + string(decoded[1:len(decoded)-cursorHashBytes])
-	if len(key) > keyBytesMax || r.cursorAfter(key) != cursor {
-		return ""
+	if decoded, err := base64.RawURLEncoding.DecodeString(cursor); err == nil && len(decoded) > cursorHashBytes {
+		flags := decoded[0] - 1
+		position.isBackward = flags&cursorBackward != 0
+		if flags&cursorWithoutKey == 0 {
+			position.key = r.Prefix + string(decoded[1:len(decoded)-cursorHashBytes])
+		}
+		if len(position.key) <= keyBytesMax && r.cursorAt(position) == cursor {
+			return position, nil
+		}
 	}
-	return key
+	return position, invalid("The cursor is not from a page with this prefix and direction; " +
+		"pass an empty one for the first page")
 }

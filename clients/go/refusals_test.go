@@ -75,7 +75,7 @@ var (
 		"Client.Txn Client.Snapshot Client.SnapshotPrefix": {[]ReadOption{Stale(0)}, []ReadOption{NoSnapshot()}},
 		"Client.Put Client.PutJSON":                        {[]PutOption{MaxAttempts(1)}, []PutOption{Lease()}},
 		"Client.Update":                                    {[]PutOption{IfAbsent()}, []PutOption{IfVersion(Version{1, 1})}},
-		"Client.Atomic":                                    {[]Operation{Put("a", []byte{}, KeepTTL())}, []Operation{Increment("a", 1)}},
+		"Client.Atomic":                                    {[]Operation{Increment("a", 1)}},
 		"Client.Batch":                                     {[]Operation{Touch("a", time.Hour)}},
 		"Txn.Then":                                         {[]Operation{Put("a", []byte{}, IfAbsent())}, []Operation{Delete("a", IfVersion(Version{1, 1}))}},
 		"Tx.Put Tx.PutJSON":                                {[]PutOption{IfAbsent()}, []PutOption{MaxAttempts(1)}},

@@ -42,7 +42,7 @@ func (c *Client) Touch(ctx context.Context, key string, ttl time.Duration, optio
 	if result.Failure.Reason == ReasonCheck {
 		message := fmt.Sprintf("The key %s does not have version %v. Its expiry is unchanged",
 			quoted(key), condition.ifVersion)
-		return false, &Error{Code: ErrVersionMismatch, Message: message, Current: result.Failure.Current}
+		return false, &Error{Code: ErrVersionMismatch, Message: message, Key: key, Current: result.Failure.Current}
 	}
 	return result.Succeeded, err
 }

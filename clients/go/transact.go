@@ -351,7 +351,8 @@ func (tx *Tx) commit() ([]WriteResult, error) {
 		if _, err := tx.submit(added, nil); err != nil {
 			return nil, err
 		}
-		return nil, &Error{Code: tx.rejection.Code, Message: tx.rejection.Message + ". " + tx.runs.outcome()}
+		message := tx.rejection.Message + ". " + tx.runs.outcome()
+		return nil, &Error{Code: tx.rejection.Code, Message: message, Key: tx.rejection.Key}
 	}
 	return tx.submit(added, tx.writes.list)
 }
@@ -401,5 +402,5 @@ func (tx *Tx) explain(txn *Txn, failure TxnFailure, readCount int) error {
 		code = ErrAlreadyExists
 	}
 	message := fmt.Sprintf(format, quoted(failure.Key), tx.runs.outcome())
-	return &Error{Code: code, Message: message, Current: failure.Current}
+	return &Error{Code: code, Message: message, Key: failure.Key, Current: failure.Current}
 }

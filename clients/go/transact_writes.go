@@ -60,7 +60,7 @@ func (tx *Tx) judge(check Check) {
 		tx.checks = append(tx.checks, check)
 	case check.kind != holding:
 		message := fmt.Sprintf("The check of key %s does not hold after the transaction's own write", quoted(check.key))
-		tx.rejection = &Error{Code: ErrVersionMismatch, Message: message}
+		tx.rejection = &Error{Code: ErrVersionMismatch, Message: message, Key: check.key}
 		if check.kind == norikvpb.TxnCheck_KIND_ABSENT {
 			tx.rejection.Code = ErrAlreadyExists
 		}
@@ -132,13 +132,13 @@ func (o Operation) addTo(stored []byte, exists bool) ([]byte, *Error) {
 		var err error
 		if before, err = strconv.ParseInt(string(stored), 10, 64); err != nil || !counterText.Match(stored) {
 			message := fmt.Sprintf("The incremented key %s does not hold a 64-bit integer", quoted(o.row.key))
-			return nil, &Error{Code: ErrNotANumber, Message: message}
+			return nil, &Error{Code: ErrNotANumber, Message: message, Key: o.row.key}
 		}
 	}
 	after := before + o.by
 	if (after < before) != (o.by < 0) || (o.min != nil && after < *o.min) || (o.max != nil && after > *o.max) {
 		message := fmt.Sprintf("The increment of key %s would leave its bounds", quoted(o.row.key))
-		return nil, &Error{Code: ErrOutOfRange, Message: message}
+		return nil, &Error{Code: ErrOutOfRange, Message: message, Key: o.row.key}
 	}
 	return strconv.AppendInt(nil, after, 10), nil
 }

@@ -1,7 +1,9 @@
 package norikv
 
 import (
+	"bytes"
 	"cmp"
+	"regexp"
 	"strconv"
 	"strings"
 
@@ -44,16 +46,40 @@ func (v Version) String() string {
 // MarshalText encodes the version like [Version.String], also in JSON.
 func (v Version) MarshalText() ([]byte, error) { return []byte(v.String()), nil }
 
-// UnmarshalText parses the format of [Version.String]. Other text is an [ErrInvalidArgument].
-func (v *Version) UnmarshalText(text []byte) error {
-	term, index, _ := strings.Cut(strings.TrimSpace(string(text)), ".")
-	var read Version
-	var errTerm, errIndex error
-	read.Term, errTerm = strconv.ParseUint(term, 10, versionBits)
-	read.Index, errIndex = strconv.ParseUint(index, 10, versionBits)
-	if errTerm != nil || errIndex != nil {
-		return invalid("%q is not a version; expected term.index, such as 3.14", text)
+var (
+	quotedOrSpace = regexp.MustCompile(`"([\w.]+)"|\s`)
+	versionForms  = []*regexp.Regexp{
+		regexp.MustCompile(`^(?P<term>\d+)\.(?P<index>\d+)$`),
+		regexp.MustCompile(`^\[ *(?P<term>\d+) *, *(?P<index>\d+) *\]$`),
+		regexp.MustCompile(`^\{ *term *: *(?P<term>\d+) *, *index *: *(?P<index>\d+) *\}$`),
+		regexp.MustCompile(`^\{ *index *: *(?P<index>\d+) *, *term *: *(?P<term>\d+) *\}$`),
 	}
-	*v = read
-	return nil
+)
+
+// UnmarshalText parses the format of [Version.String], or a version in the JSON of any SDK. Other text is an
+// [ErrInvalidArgument].
+func (v *Version) UnmarshalText(text []byte) error {
+	bare := strings.TrimSpace(quotedOrSpace.ReplaceAllString(string(text), " $1 "))
+	for _, form := range versionForms {
+		if parts := form.FindStringSubmatch(bare); parts != nil {
+			term, errTerm := strconv.ParseUint(parts[form.SubexpIndex("term")], 10, versionBits)
+			index, errIndex := strconv.ParseUint(parts[form.SubexpIndex("index")], 10, versionBits)
+			if errTerm == nil && errIndex == nil {
+				*v = Version{term, index}
+				return nil
+			}
+		}
+	}
+	return invalid("%q is not a version; expected term.index, such as 3.14", text)
+}
+
+// UnmarshalJSON reads a version as any SDK or route writes it. It refuses a number, which cannot tell 3.1 from 3.10.
+func (v *Version) UnmarshalJSON(data []byte) error {
+	if string(data) == "null" {
+		return nil
+	}
+	if !bytes.ContainsAny(data, `"[{`) {
+		return invalid("%s is not a version; expected a string such as \"3.14\"", data)
+	}
+	return v.UnmarshalText(data)
 }

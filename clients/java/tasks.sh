@@ -42,7 +42,8 @@ build() {
   is_current compiled || compile_client
   # A test may be running the driver.
   if [ -f target/driver.args ] && [ -z "$(find target/compiled test -newer target/driver.args)" ]; then return; fi
-  compile_into driver test/ConformanceDriver.java test/CoordinationRequests.java test/ViewSteps.java
+  compile_into driver test/ConformanceDriver.java test/CoordinationRequests.java test/ViewSteps.java \
+    test/KeyFormatRequests.java
   classes="clients/java/target/driver:clients/java/target/classes:$(cat target/classpath)"
   echo "$quick -cp \"$classes\" ConformanceDriver" >target/driver.args
 }

@@ -14,10 +14,12 @@ from base64 import b64decode, b64encode
 from collections.abc import Callable
 from concurrent.futures import CancelledError, ThreadPoolExecutor
 from contextlib import AbstractContextManager, AsyncExitStack, ExitStack, nullcontext
+from datetime import datetime, timedelta, timezone
 from typing import Any, Optional, Union
 
 import norikv
-from norikv import Client, Deletion, Entry, NoriError, Version
+import norikv.keys
+from norikv import Client, Deletion, Entry, NoriError
 
 Request = dict[str, Any]
 THREADS = 64
@@ -45,8 +47,6 @@ def arguments(request: Request) -> Request:
             given[name] = b64decode(value)
         elif name in ("keys", "prefixes", "reads"):
             given[name] = [b64decode(key) for key in value]
-        elif name == "ifVersion":
-            given["if_version"] = Version.parse(value)
         elif name in ("by", "min", "max"):
             given[name] = int(value)
         elif name.endswith("Ms"):
@@ -89,6 +89,8 @@ def invoke(db: Any, op: str, request: Request) -> Any:
         return adapted(db, JSON_OPS[op](db, **arguments(request | {"timeoutMs": None})))
     if op in ("snapshot", "transact"):
         return Steps(db, request).start(op)
+    if op == "keyFormat":
+        return key_format(db, request)
     if op == "putJson":
         return db.put_json(value=request["json"], **arguments(request))
     if op == "check":
@@ -105,6 +107,19 @@ def invoke(db: Any, op: str, request: Request) -> Any:
         return db.txn(checks=[LOCKS[request["name"]].check], writes=[norikv.Put(**arguments(request))])
     defaults: Request = {"function": increment} if op == "update" else {"ttl": None} if op == "touch" else {}
     return getattr(db, "try_lock" if request.get("try") else snake_case(op))(**defaults | arguments(request))
+
+
+def key_format(db: Any, request: Request) -> Any:
+    layout = request["layout"]
+    keys = norikv.keys.KeyFormat(*(getattr(norikv.keys, e[1:-1].upper()) if e[0] == "<" else e for e in layout))
+    epoch = datetime(1970, 1, 1, 2, tzinfo=timezone(timedelta(hours=2)))
+    kinds = {"<integer>": int, "<float>": float, "<date>": lambda ms: epoch + timedelta(milliseconds=int(ms))}
+    converters = [kinds.get(each, str) for each in layout if each[0] == "<"]
+    values = [convert(part) for convert, part in zip(converters, request.get("parts", ()))]
+    if "bounds" not in request:
+        return keys.key(*(keys.parse(request["text"]) if "text" in request else values))
+    bounds = {name.replace("from", "from_"): converters[len(values)](part) for name, part in request["bounds"].items()}
+    return db.count(**keys.range(*values, **bounds))
 
 
 async def resolved(result: Any) -> Any:
@@ -261,6 +276,8 @@ def traced(traceparent: Optional[str]) -> AbstractContextManager[Any]:
 
 def operation(request: Request) -> Any:
     kind = request.get("op") or request["type"]
+    if kind == "putJson":
+        return norikv.PutJson(value=request["json"], **arguments(request))
     defaults = {"ttl": None} if kind == "touch" else {}
     return getattr(norikv, kind.title())(**defaults | arguments(request))
 
@@ -331,7 +348,10 @@ ENCODERS: dict[str, Callable[[Any], Request]] = {
     "increment": lambda result: (
         {"value": str(result)} if isinstance(result, int) else {"value": str(result.value), **versioned(result)}
     ),
-    "page": lambda page: present(entries=[scanned(entry) for entry in page.entries], cursor=page.cursor),
+    "page": lambda page: present(
+        entries=[scanned(entry) for entry in page.entries], cursor=page.cursor, previous=page.previous
+    ),
+    "keyFormat": lambda result: {"text" if isinstance(result, str) else "count": result},
     "putJson": written,
     "getJson": lambda value: {"json": value},
     "scanJson": lambda values: {"json": values},
@@ -359,7 +379,7 @@ def failed(error: BaseException) -> Request:
     if not isinstance(error, NoriError):
         return {"error": {"code": CODES.get(type(error), type(error).__name__), "message": str(error)}}
     details = present(current=error.current and str(error.current), expiresAtMs=expiry_ms(error))
-    details |= present(lastKey=error.last_key and encode(error.last_key))
+    details |= present(key=error.key and encode(error.key), lastKey=error.last_key and encode(error.last_key))
     return {"error": {"code": error.code, "message": error.message, "deleted": error.deleted, **details}}
 
 

@@ -3,7 +3,7 @@ import { connectWithoutFetch } from '../../scripts/build/dependencies.mjs';
 import { library } from '../../tsup.base.js';
 
 export default library(
-  { index: 'src/index.ts', web: 'src/web.ts', keyv: 'src/keyv.ts' },
+  { index: 'src/index.ts', web: 'src/web.ts', keys: 'src/keys.ts', keyv: 'src/keyv.ts' },
   {
     buildsIn: true,
     // The built protocol creates the descriptors of all its messages, and the client needs few of them.

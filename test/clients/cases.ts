@@ -141,14 +141,6 @@ export const CASES: readonly Case[] = [
         fails: 'ALREADY_EXISTS',
       },
       { request: { op: 'getMany', keys: ['{b}1', '{b}2'] }, returns: { values: ['1', '2'] } },
-      {
-        request: {
-          op: 'batch',
-          atomic: true,
-          operations: ['one shard', 'another', 'a third', 'a fourth'].map((key) => ({ op: 'put', key, value: '1' })),
-        },
-        fails: 'CROSS_SHARD',
-      },
     ],
   },
   {

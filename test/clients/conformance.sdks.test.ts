@@ -16,6 +16,7 @@ import { CLIENTS, TASK_TIMEOUT_MS, type TestedClient } from './clients.js';
 import { COMPOSITION } from './coordination/composition.js';
 import { EXPIRIES } from './coordination/expiries.js';
 import { JSON_VALUES } from './coordination/json.js';
+import { KEY_FORMATS } from './coordination/keys.js';
 import { contendForLock, LOCKS } from './coordination/locks.js';
 import { RANGES } from './coordination/ranges.js';
 import { CaseRunner } from './coordination/runner.js';
@@ -168,6 +169,7 @@ describe.concurrent.each(LAYOUTS)('one node with %s', (layout, flags) => {
     ...EXPIRIES,
     ...TRANSACTIONS,
     ...RANGES,
+    ...KEY_FORMATS,
     ...VIEWS,
     ...COMPOSITION,
     ...(isFirstLayout ? SLIPS : []),

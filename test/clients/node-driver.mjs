@@ -2,19 +2,20 @@
 import { AsyncResource } from 'node:async_hooks';
 import { once } from 'node:events';
 import { createInterface } from 'node:readline';
-import { parseVersion, formatVersion as toText } from '../../packages/norikv-client/dist/index.js';
+import { formatVersion as toText } from '../../packages/norikv-client/dist/index.js';
+import { date, float, integer, keyFormat, tag, text as textPart } from '../../packages/norikv-client/dist/keys.js';
 
 const [entry, ...endpoints] = process.argv.slice(2);
 const { NoriClient, DELETE, KEEP } = await import(`../../packages/norikv-client/dist/${entry}.js`);
 
 const bytes = (text) => (text === undefined ? undefined : new Uint8Array(Buffer.from(text, 'base64')));
 const base64 = (value) => Buffer.from(value).toString('base64');
-const withBytes = ({ op, id, key, value, ifVersion, ...rest }) => ({
+const withBytes = ({ op, id, key, value, json, ...rest }) => ({
   ...rest,
   ...(op === undefined ? {} : { type: op }),
   key: bytes(key),
   ...(value === undefined ? {} : { value: bytes(value) }),
-  ...(ifVersion === undefined ? {} : { ifVersion: parseVersion(ifVersion) }),
+  ...(json === undefined ? {} : { value: json }),
 });
 
 const toEntry = ({ value, version, expiresAtMs }) => ({
@@ -35,11 +36,7 @@ const counter = ({ by = '1', min, max, ...rest }) => ({
   ...(min !== undefined && { min: BigInt(min) }),
   ...(max !== undefined && { max: BigInt(max) }),
 });
-const toCheck = ({ key, version, ...rest }) => ({
-  ...rest,
-  key: bytes(key),
-  ...(version === undefined ? {} : { version: parseVersion(version) }),
-});
+const toCheck = ({ key, ...rest }) => ({ ...rest, key: bytes(key) });
 const toWrite = (write) => {
   if (write.type === 'increment') return counter(withBytes(write));
   return write.type === 'touch' ? { ttlMs: null, ...withBytes(write) } : withBytes(write);
@@ -94,7 +91,19 @@ const runSteps = async (steps, target, db, run) => {
   return results;
 };
 
+const KEY_PARTS = { '<text>': textPart, '<tag>': tag, '<integer>': integer, '<float>': float, '<date>': date };
+
 const operations = {
+  async keyFormat({ layout, parts = [], text, bounds, ...options }, db) {
+    const types = layout.flatMap((each) => /^<(.*)>$/.exec(each)?.[1] ?? []);
+    const format = keyFormat(...layout.map((each) => KEY_PARTS[each] ?? each));
+    const convert = (part, at) =>
+      ({ integer: Number(part), float: Number(part), date: new Date(Number(part)) })[types[at]] ?? part;
+    if (bounds === undefined)
+      return { text: format.key(...(text === undefined ? parts.map(convert) : format.parse(text))) };
+    const limits = Object.entries(bounds).map(([name, part]) => [name, convert(part, parts.length)]);
+    return { count: await db.count({ ...format.range(parts.map(convert), Object.fromEntries(limits)), ...options }) };
+  },
   async connect({ tls, caFile, caPem: ca, serverName, token, callback, consistency, ...options }, _, client) {
     tokens.set(client, token);
     options.token = callback ? async () => tokens.get(client) : token;
@@ -154,8 +163,8 @@ const operations = {
     return { count: await db.count(withBounds(request)) };
   },
   async page(request, db) {
-    const { entries, cursor } = await db.page(withBounds(request));
-    return { entries: entries.map((entry) => ({ key: base64(entry.key), ...toEntry(entry) })), cursor };
+    const { entries, cursor, previous } = await db.page(withBounds(request));
+    return { entries: entries.map((entry) => ({ key: base64(entry.key), ...toEntry(entry) })), cursor, previous };
   },
   async putJson({ key, json, ...options }, db) {
     return { version: toText((await db.putJson(bytes(key), json, options)).version) };
@@ -296,8 +305,12 @@ for await (const line of createInterface({ input: process.stdin })) {
   const response = inSpan(traceparent, () => operations[op](request, clients.get(client), client)).then(
     (result) => ({ id, ...result }),
     ({ code, message, details, runs }) => {
-      const { current, deleted, expiresAtMs, lastKey } = details ?? {};
-      const keyed = { current: current && toText(current), lastKey: lastKey && base64(lastKey) };
+      const { current, deleted, expiresAtMs, key, lastKey } = details ?? {};
+      const keyed = {
+        key: key && base64(key),
+        current: current && toText(current),
+        lastKey: lastKey && base64(lastKey),
+      };
       return { id, error: { code, message, deleted, expiresAtMs, runs, ...keyed } };
     },
   );

@@ -1,6 +1,6 @@
 // Runs the first example of each package's README, and the recipes, with plain Node as example.mjs in an empty folder.
 import { execFile } from 'node:child_process';
-import { copyFile, mkdir, mkdtemp, rm, symlink, writeFile } from 'node:fs/promises';
+import { mkdir, mkdtemp, rm, symlink, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
@@ -34,7 +34,6 @@ const runProgram = async (name: string, program: string): Promise<string> => {
   const dir = join(scratch, name);
   await mkdir(dir);
   await writeFile(join(dir, 'example.mjs'), program);
-  await copyFile(join(root, 'examples/sorted-keys/keys.mjs'), join(dir, 'keys.mjs'));
   return (await run(process.execPath, ['example.mjs'], { cwd: dir })).stdout;
 };
 

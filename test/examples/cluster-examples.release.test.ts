@@ -51,7 +51,7 @@ test.concurrent('leader-election: fails over after a kill or a pause, with incre
   expect(tokens).toEqual([...new Set(tokens)].sort((a, b) => compareVersions(parseVersion(a), parseVersion(b))));
 });
 
-const DEMOS = ['service-discovery', 'bank', 'user-directory', 'sorted-keys', 'job-queue', 'rate-limit'];
+const DEMOS = ['service-discovery', 'bank', 'user-directory', 'job-queue', 'rate-limit'];
 
 test.each(DEMOS)('%s: prints what its README shows', TIMEOUT, async (name) => {
   const readme = readFileSync(join(root, 'examples', name, 'README.md'), 'utf8');

@@ -65,6 +65,11 @@ type request struct {
 	To          any      `json:"to"`
 	Via         string   `json:"via"`
 
+	Layout []string          `json:"layout"`
+	Parts  []string          `json:"parts"`
+	Text   *string           `json:"text"`
+	Bounds map[string]string `json:"bounds"`
+
 	Checks []check      `json:"checks"`
 	Reads  [][]byte     `json:"reads"`
 	Writes []request    `json:"writes"`
@@ -181,6 +186,9 @@ func (r request) operation() (norikv.Operation, error) {
 		return norikv.Delete(string(r.Key), options...), err
 	}
 	options, err := r.forPut()
+	if r.Op == "putJson" {
+		return norikv.PutJSON(string(r.Key), r.JSON, options...), err
+	}
 	return norikv.Put(string(r.Key), r.Value, options...), err
 }
 
@@ -400,6 +408,8 @@ func perform(ctx context.Context, r request) (response, error) {
 		return response{"deleted": deleted}, err
 	case "scan":
 		return scanned(db.Scan(ctx, r.keyRange(), r.forScan()...))
+	case "keyFormat":
+		return keyFormat(ctx, db, r)
 	case "page":
 		return paged(db.Page(ctx, r.keyRange(), r.Cursor, r.forScan()...))
 	case "snapshot":
@@ -473,6 +483,9 @@ func main() {
 			}
 			if known := (*norikv.Error)(nil); errors.As(err, &known) {
 				failure := response{"code": known.Code, "message": known.Message}
+				if known.Key != "" {
+					failure["key"] = []byte(known.Key)
+				}
 				if known.LastKey != "" {
 					failure["lastKey"] = []byte(known.LastKey)
 				}

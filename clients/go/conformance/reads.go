@@ -53,6 +53,9 @@ func paged(page norikv.Page, err error) (response, error) {
 		entries[i]["key"] = []byte(entry.Key)
 	}
 	result := response{"entries": entries}
+	if page.Previous != "" {
+		result["previous"] = page.Previous
+	}
 	if page.Cursor != "" {
 		result["cursor"] = page.Cursor
 	}

@@ -57,7 +57,7 @@ func (r request) forIncrement() (by int64, options []norikv.IncrementOption, err
 
 func (r request) write() (norikv.Operation, error) {
 	switch r.Op = r.Type; r.Type {
-	case "put", "delete":
+	case "put", "putJson", "delete":
 		return r.operation()
 	case "increment":
 		by, options, err := r.forIncrement()

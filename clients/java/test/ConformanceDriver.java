@@ -71,6 +71,10 @@ final class ConformanceDriver {
     return Base64.getEncoder().encodeToString(bytes);
   }
 
+  static Put putJson(JsonObject request) {
+    return Put.of(text(request.get("key")), request.get("json"), JSON);
+  }
+
   private static Write write(JsonObject request) {
     byte[] key = bytes(request.get("key"));
     Version ifVersion = request.has("ifVersion") ? Version.parse(request.get("ifVersion").getAsString()) : null;
@@ -78,7 +82,7 @@ final class ConformanceDriver {
       Delete delete = Delete.of(key);
       return ifVersion == null ? delete : delete.ifVersion(ifVersion);
     }
-    Put put = Put.of(key, bytes(request.get("value")));
+    Put put = request.has("json") ? putJson(request) : Put.of(key, bytes(request.get("value")));
     if (request.has("ttlMs")) put = put.ttl(Duration.ofMillis(request.get("ttlMs").getAsLong()));
     if (isSet(request, "keepTtl")) put = put.keepTtl();
     if (isSet(request, "ifAbsent")) put = put.ifAbsent();
@@ -202,6 +206,7 @@ final class ConformanceDriver {
       case "page" -> {
         ScanPage page = scan(all, request).page(request.has("cursor") ? request.get("cursor").getAsString() : null);
         page.entries().forEach(each -> entries.add(scanned(each)));
+        page.previous().ifPresent(cursor -> response.addProperty("previous", cursor));
         page.cursor().ifPresent(cursor -> response.addProperty("cursor", cursor));
       }
       default -> scan(all, request).forEach(each -> entries.add(scanned(each)));
@@ -222,9 +227,10 @@ final class ConformanceDriver {
         response = read(db::get, isSeparate ? db::getEach : db::getAll, db.scan(), request);
       }
       case "snapshot", "transact" -> response = new ViewSteps(client, request).execute(db);
+      case "keyFormat" -> response = KeyFormatRequests.execute(db, request);
       case "getJson" -> response.add("json", db.get(text(request.get("key")), JSON).orElse(null));
       case "putJson" -> {
-        Put put = Put.of(text(request.get("key")), request.get("json"), JSON);
+        Put put = putJson(request);
         if (request.has("ttlMs")) put = put.ttl(Duration.ofMillis(request.get("ttlMs").getAsLong()));
         response.addProperty("version", db.put(put).toString());
       }
@@ -279,6 +285,7 @@ final class ConformanceDriver {
     if (!(failure instanceof NoriException e)) return error(failure.getClass().getName(), failure);
     var error = error(e.code().name(), e);
     error.addProperty("deleted", e.deleted());
+    e.keyBytes().ifPresent(key -> error.addProperty("key", base64(key)));
     e.lastKey().ifPresent(key -> error.addProperty("lastKey", base64(key)));
     e.current().ifPresent(version -> error.addProperty("current", version.toString()));
     e.expiresAt().ifPresent(at -> error.addProperty("expiresAtMs", at.toEpochMilli()));

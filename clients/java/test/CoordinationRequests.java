@@ -131,6 +131,7 @@ final class CoordinationRequests {
         if (isSet("keepTtl")) put = put.keepTtl();
         yield has("ttlMs") ? put.ttl(millis("ttlMs")) : put;
       }
+      case "putJson" -> ConformanceDriver.putJson(request);
       case "delete" -> Delete.of(bytes("key"));
       case "increment" -> increment();
       case "touch" -> touch();

@@ -37,7 +37,7 @@ final class RefusalTest {
           + " tryLock! tryLockAsync snapshotPrefix! snapshotPrefixAsync! withTimeout withConsistency"),
       Map.entry(NoriSnapshot.class, "get! getAsync! getAll"),
       Map.entry(NoriTransaction.class, "get! getWithExpiry! getAll put! delete! increment! touch! write check"),
-      Map.entry(Scan.class, "prefix! from after before"),
+      Map.entry(Scan.class, "prefix! from after before range"),
       Map.entry(Watch.class, "key keys! prefix! prefixes! after! progressInterval"),
       Map.entry(Put.class, "of ttl ifVersion"),
       Map.entry(Delete.class, "of ifVersion"),

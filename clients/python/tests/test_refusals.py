@@ -16,7 +16,7 @@ CALLS: dict[str, dict[str, Any]] = {
     **{name: {} for name in ("scan", "page", "count", "snapshot", "txn", "watch", "close", "Tls")},
     **{name: {"key": "a"} for name in ("get", "get_json", "delete", "increment", "lock", "try_lock")},
     **{name: {"key": "a"} for name in ("Delete", "Increment")},
-    **{name: {"key": "a", "value": "1"} for name in ("put", "put_json", "Put")},
+    **{name: {"key": "a", "value": "1"} for name in ("put", "put_json", "Put", "PutJson")},
     **{name: {"key": "a", "function": str} for name in ("update", "update_json")},
     **{name: {"key": "a", "ttl": 1} for name in ("touch", "Touch")},
     **{name: {"endpoints": "unused"} for name in ("Client", "AsyncClient", "connect")},

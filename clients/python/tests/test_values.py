@@ -14,7 +14,7 @@ from typing import Any
 import norikv
 from norikv import Delete, Increment, InvalidArgumentError, Put, Touch
 from norikv._arguments import OMITTED, to_json
-from norikv._cursors import apply_cursor, encode_cursor
+from norikv._cursors import Position, apply_cursor, encode_cursor
 from norikv._foreign_errors import add_note, contextmanager
 from norikv._json import _encode_at
 from norikv._reruns import ClientReads
@@ -88,7 +88,7 @@ class ValuesTest(unittest.TestCase):
     def test_a_forged_cursor_never_widens_the_range(self) -> None:
         for reverse, key in ((False, b"a"), (False, b"c"), (True, b"z")):
             request = scan_request(OMITTED, OMITTED, "c", "e", reverse)
-            apply_cursor(request, f" {encode_cursor(request, key)}\n")
+            apply_cursor(request, f" {encode_cursor(request.prefix, request.reverse, Position(False, key))}\n")
             self.assertEqual(request, scan_request(OMITTED, OMITTED, "c", "e", reverse))
 
     def test_each_pair_of_writes_merges_as_specified(self) -> None:

@@ -1,5 +1,5 @@
 // The public API. Methods validate their arguments and submit operations to the dispatcher.
-import { Consistency, type KeyHasher, loadKeyHasher, type TxnResultFields } from 'norikv-protocol';
+import { batchNeedsTxn, Consistency, type KeyHasher, loadKeyHasher, type TxnResultFields } from 'norikv-protocol';
 import { ClusterWatch } from './cluster-watch.js';
 import { BaseClient } from './common/base-client.js';
 import { BATCH, checkCall, DELETE, GET, NO_OPTIONS, PUT, WATCH_CLUSTER } from './common/call-options.js';
@@ -8,10 +8,9 @@ import { checkKeyCount, checkSignal, checkTimeout, toConsistency, toMaxStaleness
 import { ClientScope, type Clock } from './common/client-scope.js';
 import { deletesInFlightMax } from './common/delete-prefix.js';
 import { errorText, invalidArgument, NoriError } from './common/errors.js';
-import { putKeepingTtl } from './common/keep-ttl.js';
 import { LockSession } from './common/lock-session.js';
 import type { WriteRow } from './common/rows.js';
-import { FIRST_SHARD_KEY, NO_KEY } from './common/transactions.js';
+import { FIRST_SHARD_KEY, NO_KEY, Transactions } from './common/transactions.js';
 import type {
   AnyFormat,
   BatchOperation,
@@ -53,6 +52,7 @@ export class NoriClient extends BaseClient implements AsyncDisposable {
   readonly #scope: ClientScope;
   readonly #watchRoutes: WatchRoutes;
   readonly #locks: LockSession;
+  readonly #transactions: Transactions;
 
   private constructor(dispatcher: Dispatcher, hasher: KeyHasher) {
     // `private` is not enforced for JavaScript callers.
@@ -62,12 +62,17 @@ export class NoriClient extends BaseClient implements AsyncDisposable {
       dispatcher.lazyStart?.started(),
     );
     const locks = new LockSession(new LockDispatcher(dispatcher, hasher));
+    const transactions = new Transactions(
+      (...args) => this.#sendTxn(...args),
+      pooledRows,
+      scope,
+      (key) => this.#shardOf(key),
+    );
     super({
       scope,
       locks,
       rows: pooledRows,
-      sendTxn: (...args) => this.#sendTxn(...args),
-      shardOf: (key) => this.#shardOf(key),
+      transactions,
       watch: (...args) => new ChangeFeed(scope, watchRoutes.open, ...args),
       get: (key, options, extra) => this.#read(key, options, extra),
       checkRoom: (count) => checkKeyCount(count, dispatcher.options.pendingOperationsMax),
@@ -86,6 +91,7 @@ export class NoriClient extends BaseClient implements AsyncDisposable {
     this.#scope = scope;
     this.#watchRoutes = watchRoutes;
     this.#locks = locks;
+    this.#transactions = transactions;
   }
 
   /**
@@ -124,9 +130,8 @@ export class NoriClient extends BaseClient implements AsyncDisposable {
   /**
    * Writes several keys and resolves to their results, in the order of `operations`.
    *
-   * By default the batch is atomic, and its keys must be in one shard (`CROSS_SHARD` otherwise). With `atomic: false`
-   * the operations are independent. If any fails, the call rejects with the code of the first failure, and
-   * `details.results` has the outcome of each.
+   * By default the batch is atomic. With `atomic: false` the operations are independent. If any fails, the call rejects
+   * with the code of the first failure, and `details.results` has the outcome of each.
    */
   async batch(
     operations: readonly BatchOperation[],
@@ -138,7 +143,9 @@ export class NoriClient extends BaseClient implements AsyncDisposable {
     const rows = batchRows(operations);
     if (rows.length === 0) return [];
     if (atomic === false) return this.#batchSeparately(rows, options);
-    const shard = checkAtomic(rows, (key) => this.#shardOf(key));
+    if (batchNeedsTxn(rows)) return this.#transactions.write(rows, options);
+    checkAtomic(rows);
+    const shard = this.#shardOf(rows[0]!.key);
     const operation = new Operation(rows[0]!, Consistency.UNSPECIFIED, rows);
     return this.#scope.ownWrites.record(this.#submit(operation, shard, options), rows) as Promise<BatchResult[]>;
   }
@@ -224,9 +231,8 @@ export class NoriClient extends BaseClient implements AsyncDisposable {
     if (this.#dispatcher.isFull) return this.#dispatcher.rejectOverload();
     try {
       const row = makeRow();
-      const sent = row.keepTtl
-        ? putKeepingTtl(row, (txn) => this.#sendTxn(row.key, txn, true, options, traceparent))
-        : this.#submit(new Operation(row), this.#shardOf(row.key), options, traceparent);
+      if (row.keepTtl) return this.#transactions.write([row], options, traceparent).then(([result]) => result);
+      const sent = this.#submit(new Operation(row), this.#shardOf(row.key), options, traceparent);
       return this.#scope.ownWrites.record(sent, row);
     } catch (error) {
       return Promise.reject(asNoriError(error));

@@ -12,7 +12,7 @@ import {
   retryDelayMs,
 } from './common/retry.js';
 import type { ClientStats } from './common/types.js';
-import { withKeys } from './common/values.js';
+import { conditionKey, withKeys } from './common/values.js';
 import { WriteIdentity } from './common/write-identity.js';
 import { Deadlines } from './deadlines.js';
 import { describeState } from './diagnostics.js';
@@ -538,10 +538,9 @@ export class Dispatcher implements LinkHost {
     const finalCode = unknown ? 'OUTCOME_UNKNOWN' : code;
     this.#statistics.failed(finalCode);
     const text = unknown ? `The write may or may not have been applied. ${code}: ${message}` : message;
-    const all = { attempts: operation.attempts ?? [], ...details };
-    operation.reject(
-      withoutStack(finalCode, withKeys(text, operation.keys), all, cause === undefined ? {} : { cause }),
-    );
+    const { keys } = operation;
+    const all = { attempts: operation.attempts ?? [], ...details, ...conditionKey(code, message, keys) };
+    operation.reject(withoutStack(finalCode, withKeys(text, keys), all, cause === undefined ? {} : { cause }));
   }
 
   #finish(operation: Operation): void {

@@ -1,10 +1,10 @@
 // Builds the rows of the Node client and validates batches. Small keys and values are copied into shared slabs.
 import { LIMITS, OPERATION_KIND } from 'norikv-protocol';
 import { BATCH_DELETE, BATCH_PUT, checkCall } from './common/call-options.js';
-import { invalidArgument, NoriError } from './common/errors.js';
+import { invalidArgument } from './common/errors.js';
 import { rowBuilders, type WriteRow } from './common/rows.js';
 import type { BatchOperation } from './common/types.js';
-import { withKeys } from './common/values.js';
+import { valueOfPut } from './common/values.js';
 import type { OperationRow } from './operation.js';
 import { Slab } from './slab.js';
 
@@ -25,43 +25,26 @@ export const batchRows = (operations: readonly BatchOperation[]): WriteRow[] => 
   if (!Array.isArray(operations)) throw invalidArgument('batch takes an array of operations');
   // `Array.from` visits the holes of a sparse array, which `map` would skip.
   return Array.from(operations, (operation: BatchOperation, at) => {
-    if (operation?.type === 'put') return putRow(operation.key, operation.value, checkCall(operation, BATCH_PUT));
+    if (operation?.type === 'put' || operation?.type === 'putJson')
+      return putRow(operation.key, valueOfPut(operation), checkCall(operation, BATCH_PUT));
     if (operation?.type === 'delete') return deleteRow(operation.key, checkCall(operation, BATCH_DELETE).ifVersion);
-    throw invalidArgument(`operations[${at}].type must be put or delete`);
+    throw invalidArgument(`operations[${at}].type must be put, putJson or delete`);
   });
 };
 
-/** Checks that the rows fit in one atomic request. Returns their common shard. */
-export const checkAtomic = (rows: readonly WriteRow[], shardOf: (key: Uint8Array) => number): number => {
+/** Checks that the rows fit in one atomic request. */
+export const checkAtomic = (rows: readonly WriteRow[]): void => {
   if (rows.length > LIMITS.frameRowsMax) {
     throw invalidArgument(
       `The batch has ${rows.length} operations; the limit for an atomic batch is ${LIMITS.frameRowsMax}`,
     );
   }
-  let bytes = 0;
-  const shard = shardOf(rows[0]!.key);
-  rows.forEach(({ key, value, keepTtl }, at) => {
-    if (keepTtl) {
-      throw invalidArgument(`operations[${at}] has keepTtl, which an atomic batch lacks. Use txn, or atomic: false`);
-    }
-    bytes += key.length + value.length + ROW_OVERHEAD_BYTES;
-    const other = shardOf(key);
-    if (other === shard) return;
-    throw new NoriError(
-      'CROSS_SHARD',
-      withKeys(
-        `An atomic batch cannot span shards: operations[0] is in shard ${shard}, operations[${at}] in ${other}. ` +
-          'Use txn, give the keys a common hash tag, as in {user:42}:name, or pass atomic: false',
-        [rows[0]!.key, key],
-      ),
-    );
-  });
+  const bytes = rows.reduce((sum, { key, value }) => sum + key.length + value.length + ROW_OVERHEAD_BYTES, 0);
   if (bytes > LIMITS.requestBytesMax - FRAME_OVERHEAD_BYTES) {
     throw invalidArgument(
       `The batch has ${bytes} bytes including overhead; the request limit is ${LIMITS.requestBytesMax}`,
     );
   }
-  return shard;
 };
 
 /** Upper bounds on the encoding overhead of a row and of a frame. */

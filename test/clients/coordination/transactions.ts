@@ -1,6 +1,7 @@
 // docs/transactions.md.
 import { expect } from 'vitest';
 import { eventually, range } from '../scenarios/scenario.js';
+import VERSIONS from '../versions.json' with { type: 'json' };
 import { type CoordinationCase, expectIncreasing, HOUR_MS, increment, inHours, put } from './case.js';
 
 const INT64_MAX = 2n ** 63n - 1n;
@@ -110,6 +111,89 @@ export const TRANSACTIONS: readonly CoordinationCase[] = [
       expect(await untagged.txn(late)).toMatchObject({ committed: false });
       expect(await untagged.get('{f}')).toBeUndefined();
       expect(await untagged.txn({ reads: keys })).toMatchObject({ reads: keys.map((value) => ({ value })) });
+    },
+  },
+  {
+    name: 'an atomic batch takes any keys, with the results and errors of one hash tag',
+    needs: 'batch',
+    async run({ db: tagged, untagged }) {
+      for (const db of [tagged, untagged]) {
+        const [old, former] = [await db.put('a', 'old', HOUR_MS), await db.put('b', 'old')];
+        const batch = (...operations: object[]) => ({ op: 'batch', atomic: true, operations });
+        const set = (key: string, value: string, more = {}) => ({ op: 'put', key, value, ...more });
+        for (const [write, code, current] of [
+          [set('b', 'new', { ifAbsent: true }), 'ALREADY_EXISTS', former],
+          [{ op: 'delete', key: 'b', ifVersion: '1.1' }, 'VERSION_MISMATCH', former],
+        ] as const) {
+          const { error } = await db.send(batch(set('c', 'new'), set('a', 'new', { ifVersion: old }), write));
+          expect(error).toMatchObject({ code, current, key: btoa(`${db.prefix}b`) });
+        }
+        expect(await db.get('c')).toBeUndefined();
+        const remove = (key: string) => ({ op: 'delete', key });
+        const { results } = await db.call<{ results: { version: string; deleted?: boolean }[] }>(
+          batch(remove('b'), set('b', 'new'), set('c', 'new'), remove('c'), { op: 'putJson', key: 'd', json: [1] }),
+        );
+        expect(results.map(({ deleted }) => deleted === true)).toEqual([true, false, false, false, false]);
+        const kept = await db.call<{ results: object[] }>(batch(set('a', 'new', { keepTtl: true }), remove('e')));
+        expect((await db.txn({ reads: [...'abcd'] })).reads).toMatchObject([
+          { value: 'new', version: (kept.results[0] as { version: string }).version, expiresAtMs: inHours(1) },
+          { value: 'new', version: results[1]!.version },
+          null,
+          { value: '[1]', version: results[4]!.version },
+        ]);
+      }
+      const operations = range(1001).map((i) => ({ op: 'delete', key: `${i}` }));
+      await untagged.fails({ op: 'batch', atomic: true, operations }, 'INVALID_ARGUMENT');
+    },
+  },
+  {
+    name: 'a transaction takes JSON values',
+    async run({ db }) {
+      await db.txn({ writes: [{ type: 'putJson', key: 'a', json: { seats: [4] } }] });
+      expect((await db.get('a'))?.value).toBe('{"seats":[4]}');
+    },
+  },
+  {
+    name: 'the error of a failed condition or increment has its key',
+    async run({ db }) {
+      const [, version] = [await db.put('a', ''), await db.put('b', '1')];
+      const holds = { op: 'check', key: 'b', version };
+      const transact = (...steps: object[]) => ({ op: 'transact', steps: [holds, ...steps] });
+      for (const request of [
+        { op: 'put', key: 'a', value: '', ifAbsent: true },
+        { op: 'put', key: 'a', value: '', ifVersion: version, keepTtl: true },
+        { op: 'delete', key: 'a', ifVersion: version },
+        { op: 'touch', key: 'a', ifVersion: version },
+        { op: 'increment', key: 'a' },
+        { op: 'txn', writes: [put('c'), increment('a')] },
+        transact({ op: 'check', key: 'a', version }),
+        transact(
+          { op: 'check', key: 'a', present: true },
+          { op: 'delete', key: 'a' },
+          { op: 'check', key: 'a', present: true },
+        ),
+        transact({ op: 'put', key: 'a', value: '1' }, { op: 'increment', key: 'a', max: '1' }),
+      ]) {
+        expect((await db.send(request)).error, JSON.stringify(request)).toMatchObject({ key: btoa(`${db.prefix}a`) });
+      }
+      for (const request of [
+        { op: 'increment', key: 'b', max: '1' },
+        transact({ op: 'increment', key: 'b', max: '1' }),
+      ]) {
+        expect((await db.send(request)).error).toMatchObject({ code: 'OUT_OF_RANGE', key: btoa(`${db.prefix}b`) });
+      }
+    },
+  },
+  {
+    name: 'a version is accepted as any SDK, route or command writes it',
+    async run({ db }) {
+      let version = await db.put('a', '');
+      for (const form of VERSIONS.valid) {
+        const ifVersion = form.replace(/3|14/g, (part) => version.split('.')[part === '3' ? 0 : 1]!);
+        ({ version } = await db.call({ op: 'put', key: 'a', value: '', ifVersion }));
+      }
+      for (const ifVersion of VERSIONS.invalid)
+        await db.fails({ op: 'delete', key: 'a', ifVersion }, 'INVALID_ARGUMENT');
     },
   },
   {

@@ -16,12 +16,14 @@ const values = (db: Session, ...keys: string[]) => Promise.all(keys.map(async (k
 const error = (code: string, message: RegExp) => ({ code, message: expect.stringMatching(message) });
 const latin1 = (hex: string) => Buffer.from(hex, 'hex').toString('latin1');
 
+const pageOf = ({ entries, ...cursors }: { entries: { key: string }[]; cursor?: string; previous?: string }) => ({
+  keys: entries.map(({ key }) => key),
+  ...cursors,
+});
+
 const page = async (db: Session, options: object) => {
-  const { entries, cursor } = await db.call<{ entries: { key: string }[]; cursor?: string }>({
-    op: 'page',
-    ...options,
-  });
-  return { keys: entries.map(({ key }) => key), cursor };
+  const { keys, cursor } = pageOf(await db.call({ op: 'page', ...options }));
+  return { keys, cursor };
 };
 
 const CASES: readonly CoordinationCase[] = [
@@ -247,14 +249,47 @@ const CASES: readonly CoordinationCase[] = [
     },
   },
   {
+    name: 'pages lead back to the first, within their bounds, also from a page that has become empty',
+    async run({ untagged: db }) {
+      await Promise.all([...'abcdefg'].map((key) => db.put(key, '')));
+      for (const [reverse, op] of [[false], [true], [false, 'transact'], [true, 'snapshot']] as const) {
+        const at = async (cursor?: string, bounds = { start: 'b', end: 'g' }) => {
+          const request = { op: 'page', prefix: '', limit: 2, reverse, cursor, ...bounds };
+          return pageOf(
+            op ? (await db.call<{ results: [never] }>({ op, steps: [request] })).results[0] : await db.call(request),
+          );
+        };
+        const first = await at();
+        const second = await at(first.cursor);
+        const third = await at(second.cursor);
+        expect([first, second, third].map(({ keys }) => keys.join(''))).toEqual(
+          reverse ? ['fe', 'dc', 'b'] : ['bc', 'de', 'f'],
+        );
+        expect([first.previous, third.cursor]).toEqual([undefined, undefined]);
+        expect([await at(third.previous), await at(second.previous)]).toEqual([second, first]);
+
+        const middle = { start: 'd', end: 'e' };
+        for (const [cursor, back] of [
+          [second.cursor, 'previous'],
+          [second.previous, 'cursor'],
+        ] as const) {
+          const empty = await at(cursor, middle);
+          expect(empty).toEqual({ keys: [], [back]: expect.any(String) });
+          expect(await at(empty[back], middle)).toEqual({ keys: ['d'] });
+        }
+      }
+    },
+  },
+  {
     name: 'page cursors match the shared vectors',
     async run({ raw: db }) {
-      for (const { prefix, key, reverse, cursor } of VECTORS.valid) {
+      for (const { prefix, key, reverse, cursor, previous, last } of VECTORS.valid) {
         const keys = [latin1(key), reverse ? latin1(prefix) : `${latin1(key)}\0`];
         await Promise.all(keys.map((each) => db.put(each, '')));
         const options = { prefix: latin1(prefix), reverse, limit: 1 };
         expect(await page(db, options)).toEqual({ keys: [keys[0]], cursor });
-        expect(await page(db, { ...options, cursor })).toEqual({ keys: [keys[1]] });
+        expect(pageOf(await db.call({ op: 'page', ...options, cursor }))).toEqual({ keys: [keys[1]], previous });
+        expect(await page(db, { ...options, cursor: last })).toEqual({ keys: [keys[1]] });
       }
       for (const { prefix, reverse, cursor } of VECTORS.invalid) {
         await db.fails({ op: 'page', prefix: latin1(prefix), reverse, cursor }, 'INVALID_ARGUMENT');

@@ -21,7 +21,7 @@ from ._errors import (
     UnimplementedError,
 )
 from ._lock import AsyncLock, Lock
-from ._rows import Delete, Put
+from ._rows import Delete, Put, PutJson
 from ._sync import Client
 from ._sync_views import Snapshot, Transaction
 from ._tls import Tls
@@ -80,6 +80,7 @@ __all__ = [
     "Page",
     "PermissionDeniedError",
     "Put",
+    "PutJson",
     "Rejection",
     "Snapshot",
     "Tls",

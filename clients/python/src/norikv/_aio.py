@@ -9,7 +9,8 @@ from typing import Any, Literal, Optional, Union, cast, overload
 
 from ._admission import BYTES_MAX, OPERATIONS_MAX
 from ._aio_views import AsyncSnapshot, AsyncTransaction, call_function
-from ._arguments import OMITTED, to_consistency, to_flag, to_json, to_key, to_prefix, to_txn_level
+from ._arguments import OMITTED, to_condition, to_consistency, to_flag, to_json, to_key, to_prefix, to_txn_level
+from ._batch_txn import BatchTxn, needs_txn, to_row
 from ._changes import watch_request
 from ._core import Core
 from ._endpoints import Endpoints
@@ -22,7 +23,7 @@ from ._operations import Call
 from ._options import explained
 from ._plans import Plan, Result, Until
 from ._prefix_delete import PrefixDelete
-from ._requests import Pages, Update, check_batch, check_keys, check_results
+from ._requests import Pages, Update, check_atomic, check_batch, check_keys, check_results
 from ._reruns import ENCLOSING, record_lock, track
 from ._rows import Delete, Get, Put, Row, scan_request
 from ._scheduler import Task
@@ -30,7 +31,7 @@ from ._snapshots import open_snapshot
 from ._tls import Tls
 from ._tokens import AsyncToken
 from ._transact import Transact
-from ._transactions import Check, Increment, Txn, TxnResult, Write, incremented, to_row, touched, touching
+from ._transactions import Check, Increment, Txn, TxnResult, Write, incremented, touched, touching
 from ._types import (
     Bytes,
     Committed,
@@ -299,17 +300,18 @@ class AsyncClient(Core):
     ) -> list[Written]:
         """Writes several keys, and returns for each what :meth:`put` or :meth:`delete` would return.
 
-        By default the batch is atomic, and its keys must share a shard: use a hash tag, as in ``{user:42}:name``.
-        With ``atomic=False`` the operations are independent. If any fails, the error's ``results`` has the outcome
-        of each.
+        By default the batch is atomic. With ``atomic=False`` the operations are independent. If any fails, the error's
+        ``results`` has the outcome of each.
         """
-        rows = check_batch(operations, atomic)
-        if not rows:
-            return []
-        if atomic:
-            written: list[Written] = (await self._run(Call(rows, self._scope(timeout), atomic=True))).result()
-            return written
-        return await self._each(rows, timeout)
+        rows = check_batch(operations)
+        if not to_condition("atomic", atomic) or not rows:
+            return await self._each([to_row(row) for row in rows], timeout)
+        if needs_txn(rows):
+            txn = BatchTxn(rows)
+            return txn.results(await self._txn(txn, timeout))
+        check_atomic(rows)
+        written: list[Written] = (await self._run(Call(rows, self._scope(timeout), atomic=True))).result()
+        return written
 
     @overload
     def scan(
@@ -471,7 +473,7 @@ class AsyncClient(Core):
         max_staleness: Optional[Seconds] = None,
         timeout: Optional[Seconds] = None,
     ) -> Page[Any]:
-        """Reads up to ``limit`` entries of a :meth:`scan`, at most 10,000, and returns them with the next cursor.
+        """Reads up to ``limit`` entries of a :meth:`scan`, at most 10,000, with the cursors of its neighbours.
 
         A cursor does not expire, and cannot leave the prefix and bounds, so it may come from an untrusted caller.
         It reads at one instant only with ``snapshot=True``.

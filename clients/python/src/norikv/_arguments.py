@@ -1,7 +1,7 @@
 """Checks and converts the arguments of both clients."""
 
 import math
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 from datetime import timedelta
 from typing import Any, Optional, TypeVar
 
@@ -61,7 +61,7 @@ def to_bytes(name: str, given: Bytes) -> bytes:
         return bytes(given)
     hint = f"; use str({name})" if isinstance(given, (int, float)) else ""
     if name == "value" and isinstance(given, (dict, list)):
-        hint = "; use put_json or update_json"
+        hint = "; use put_json, update_json or norikv.PutJson"
     raise TypeError(f"{name} must be str or bytes, not {type(given).__name__}{hint}")
 
 
@@ -162,7 +162,7 @@ def to_version(given: VersionLike, name: str = "if_version") -> Optional[Version
     if given is None:
         absent = "if_absent=True or update" if name == "if_version" else "absent=True"
         raise missing(name, given, f"For a key that does not exist, use {absent}. For no condition, omit it")
-    if isinstance(given, str):
+    if isinstance(given, (str, Mapping)):
         return Version.parse(given)
     if isinstance(given, (tuple, list)) and [type(part) for part in given] == [int, int]:
         return checked_version(*given)

@@ -2,36 +2,52 @@
 
 import base64
 import re
-from typing import Any, Optional
+from typing import Any, NamedTuple, Optional
 
 from ._arguments import KEY_BYTES_MAX
 from ._errors import error
 
 _CURSOR = re.compile(r"[A-Za-z0-9_-]{7,1372}")
+_DESCENDING, _BACKWARD, _WITHOUT_KEY = 1, 2, 4
 
 
-def encode_cursor(request: Any, key: bytes) -> str:
-    """Returns the cursor that continues a scan after ``key``. Its checksum, FNV-1a, detects mistakes, not forgery."""
-    direction = b"\2" if request.reverse else b"\1"
+class Position(NamedTuple):
+    """Where a page begins, and whether it extends towards the listing's start. Without a key, it begins at an end."""
+
+    is_backward: bool
+    key: Optional[bytes]
+
+
+def encode_cursor(prefix: bytes, reverse: bool, position: Position) -> str:
+    """The checksum, FNV-1a, detects mistakes, not forgery."""
+    flags = reverse * _DESCENDING + position.is_backward * _BACKWARD + (position.key is None) * _WITHOUT_KEY
+    kind, key = bytes([1 + flags]), position.key or prefix
     checksum = 0x811C9DC5
-    for byte in direction + key:
+    for byte in kind + key:
         checksum = ((checksum ^ byte) * 0x01000193) & 0xFFFFFFFF
-    content = direction + key[len(request.prefix) :] + checksum.to_bytes(4, "big")
-    return base64.urlsafe_b64encode(content).decode().rstrip("=")
+    return base64.urlsafe_b64encode(kind + key[len(prefix) :] + checksum.to_bytes(4, "big")).decode().rstrip("=")
 
 
-def apply_cursor(request: Any, cursor: Optional[str]) -> None:
-    """Limits a ``ScanRequest`` to the keys after the cursor. It never widens the range."""
+def _decode_cursor(prefix: bytes, reverse: bool, text: str) -> Position:
+    if _CURSOR.fullmatch(text) and len(text) % 4 != 1:
+        content = base64.urlsafe_b64decode(text + "=" * (-len(text) % 4))
+        flags, key = content[0] - 1, prefix + content[1:-4]
+        position = Position(bool(flags & _BACKWARD), None if flags & _WITHOUT_KEY else key)
+        if position.key != b"" and len(key) <= KEY_BYTES_MAX and encode_cursor(prefix, reverse, position) == text:
+            return position
+    message = "The cursor is not from a page with this prefix and direction. Omit it for the first page"
+    raise error("INVALID_ARGUMENT", message)
+
+
+def apply_cursor(request: Any, cursor: Optional[str]) -> Position:
+    """Makes a ``ScanRequest`` read from the cursor onwards. It never widens the range."""
     if cursor is not None and not isinstance(cursor, str):
-        raise TypeError(f"cursor must be the string from the previous page, not {type(cursor).__name__}")
-    if not (text := (cursor or "").lstrip("\ufeff").strip()):
-        return
-    is_base64 = _CURSOR.fullmatch(text) and len(text) % 4 != 1
-    key = request.prefix + base64.urlsafe_b64decode(text + "=" * (-len(text) % 4))[1:-4] if is_base64 else b""
-    if not 0 < len(key) <= KEY_BYTES_MAX or encode_cursor(request, key) != text:
-        message = "The cursor is not from a page with this prefix and direction. Omit it for the first page"
-        raise error("INVALID_ARGUMENT", message)
-    if request.reverse:
+        raise TypeError(f"cursor must be the string from another page, not {type(cursor).__name__}")
+    text = (cursor or "").lstrip("\ufeff").strip()
+    position = _decode_cursor(request.prefix, request.reverse, text) if text else Position(False, None)
+    request.reverse ^= position.is_backward
+    if (key := position.key) is not None and request.reverse:
         request.end = min(request.end, key) if request.HasField("end") else key
-    elif key >= request.start:
+    elif key is not None and key >= request.start:
         request.start, request.start_exclusive = key, True
+    return position

@@ -93,25 +93,47 @@ _CLASSES = {
 
 
 def error(
-    code: str, message: str, *, current: Optional[Version] = None, retry_after: Optional[float] = None
+    code: str,
+    message: str,
+    *,
+    key: Optional[bytes] = None,
+    current: Optional[Version] = None,
+    retry_after: Optional[float] = None,
 ) -> NoriError:
     """Creates an error of the class that matches ``code``."""
-    return _CLASSES.get(code, NoriError)(code, message, current=current, retry_after=retry_after)
+    failure = _CLASSES.get(code, NoriError)(code, message, current=current, retry_after=retry_after)
+    failure.key = key
+    return failure
 
 
 def copy_error(failure: NoriError, prefix: str = "") -> NoriError:
     """Creates an error of the same class. Callers must not share one, because raising it sets its traceback."""
-    message = prefix + failure.message
-    return type(failure)(failure.code, message, current=failure.current, retry_after=failure.retry_after)
+    return _reworded(failure, prefix + failure.message)
+
+
+def _reworded(failure: NoriError, message: str) -> NoriError:
+    copy = type(failure)(failure.code, message, current=failure.current, retry_after=failure.retry_after)
+    copy.key = failure.key
+    return copy
+
+
+def naming_keys(failure: NoriError, keys: Sequence[bytes]) -> NoriError:
+    """Returns a copy whose message is :func:`with_keys`. That of a failed condition or increment also has ``key``."""
+    named = _reworded(failure, with_keys(failure.message, keys))
+    if keys and isinstance(failure, (ConditionError, OutOfRangeError, NotANumberError)):
+        named.key = _failed_keys(failure.message, keys)[0]
+    return named
+
+
+def _failed_keys(message: str, keys: Sequence[bytes]) -> Sequence[bytes]:
+    """A node names no key, because its logs must not contain any. It gives the position of the failed write."""
+    failed = _FAILED_WRITE.search(message)
+    return [keys[int(failed[1])]] if failed and int(failed[1]) < len(keys) else keys
 
 
 def with_keys(message: str, keys: Sequence[bytes]) -> str:
-    """Appends the key of a failed request to its message. ``keys`` starts with those of its writes.
-
-    A node names no key, because its logs must not contain any. It gives the position of the write that has failed.
-    """
-    if (failed := _FAILED_WRITE.search(message)) and int(failed[1]) < len(keys):
-        keys = [keys[int(failed[1])]]
+    """Appends the key of a failed request to its message. ``keys`` starts with those of its writes."""
+    keys = _failed_keys(message, keys)
     texts = [*dict.fromkeys(map(quoted, keys[:_KEYS_NAMED_MAX])), *(["..."] if len(keys) > _KEYS_NAMED_MAX else [])]
     label = "Keys" if len(texts) > 1 else "Key"
     return f"{message.removesuffix('.')}. {label}: {', '.join(texts)}" if texts else message

@@ -8,7 +8,7 @@ from collections.abc import Callable, Sequence
 from typing import Any, NamedTuple, Optional
 
 from ._arguments import STALE
-from ._errors import NoriError, error, with_keys
+from ._errors import NoriError, error, naming_keys
 from ._rows import Row
 
 _DELAY_MIN = 0.01
@@ -174,8 +174,7 @@ class Operation:
         """Returns the error for the caller if the operation ends with ``failure``."""
         # transact itself names the key of a conflict.
         if failure.code != "CONFLICT":
-            text = with_keys(failure.message, [key for row in self.rows for key in row.named_keys()])
-            failure = type(failure)(failure.code, text, current=failure.current, retry_after=failure.retry_after)
+            failure = naming_keys(failure, [key for row in self.rows for key in row.named_keys()])
         if failure.code in DEFINITIVE or not self.may_be_applied():
             return failure
         message = f"The write may or may not have been applied; read the key before you retry. {failure}"

@@ -2,13 +2,12 @@
 
 import contextlib
 import time
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Sequence
 from typing import Any, Optional, Union
 
 from ._arguments import (
     BATCH_BYTES_MAX,
     OMITTED,
-    to_condition,
     to_json,
     to_keep_ttl,
     to_key,
@@ -16,13 +15,13 @@ from ._arguments import (
     to_ms,
     to_txn_level,
 )
-from ._cursors import apply_cursor, encode_cursor
+from ._batch_txn import to_row
+from ._cursors import Position, apply_cursor, encode_cursor
 from ._errors import ConditionError, NoriError, copy_error, error
 from ._operations import Scope, jittered
 from ._plans import Plan, send
 from ._reruns import Reruns
 from ._rows import Delete, Get, Put, Row, Scan, ScanPage
-from ._transactions import to_row
 from ._types import (
     DELETE,
     INTEGER_MAX,
@@ -95,14 +94,22 @@ class Pages:
     def page(self, limit: int, cursor: Optional[str]) -> Plan[Page[Union[Entry, KeyEntry]]]:
         if to_limit("limit", limit) > KEYS_PAGE:
             raise error("INVALID_ARGUMENT", f"limit is {limit}; a page has at most {KEYS_PAGE} entries")
-        apply_cursor(self._request, cursor)
+        prefix, reverse = self._request.prefix, self._request.reverse
+        is_backward, key = apply_cursor(self._request, cursor)
         # One more entry shows whether this page is the last.
         self._limit = limit + 1
         found: list[Union[Entry, KeyEntry]] = []
         with contextlib.closing(self):
             while (part := (yield from self.next())) is not None:
                 found += part
-        return Page(found[:limit], encode_cursor(self._request, found[limit - 1].key) if len(found) > limit else None)
+        onward = back = None
+        if len(found) > limit:
+            onward = encode_cursor(prefix, reverse, Position(is_backward, found[limit - 1].key))
+        if key is not None:
+            back = encode_cursor(prefix, reverse, Position(not is_backward, found[0].key if found else None))
+        page = Page(found[:limit][::-1], back) if is_backward else Page(found[:limit], onward)
+        page.previous = onward if is_backward else back
+        return page
 
     def _fetch(self) -> Plan[ScanPage]:
         return send(Scan(self._request), self._scope.renewed())
@@ -212,22 +219,23 @@ def check_keys(keys: Iterable[Bytes]) -> Iterable[Bytes]:
     return keys
 
 
-def check_batch(operations: Iterable[Union[Put, Delete]], atomic: bool) -> list[Row]:
-    """Checks that all operations are writes, and that an atomic batch fits in one request."""
-    rows, atomic = list(operations), to_condition("atomic", atomic)
+def check_batch(operations: Iterable[Union[Put, Delete]]) -> list[Union[Put, Delete]]:
+    rows = list(operations)
     for row in rows:
         if not isinstance(row, (Put, Delete)):
-            raise TypeError(f"batch takes norikv.Put and norikv.Delete, not {type(row).__name__}")
-        if atomic and isinstance(row, Put) and row.keep_ttl:
-            raise error("INVALID_ARGUMENT", "An atomic batch does not support keep_ttl; use txn, or atomic=False")
+            raise TypeError(f"batch takes norikv.Put, PutJson and Delete, not {type(row).__name__}")
+    return rows
+
+
+def check_atomic(rows: Sequence[Row]) -> None:
+    """Checks that an atomic batch fits in one request."""
     size = sum(row.size + ROW_OVERHEAD for row in rows)
-    if atomic and (len(rows) > BATCH_ROWS_MAX or size > BATCH_BYTES_MAX):
+    if len(rows) > BATCH_ROWS_MAX or size > BATCH_BYTES_MAX:
         message = (
             f"The batch has {len(rows)} operations and {size} bytes; "
             f"the limits for an atomic batch are {BATCH_ROWS_MAX} and {BATCH_BYTES_MAX}"
         )
         raise error("INVALID_ARGUMENT", message)
-    return [to_row(row) if isinstance(row, Put) else row for row in rows]
 
 
 def check_results(results: Iterable[Any]) -> list[Any]:

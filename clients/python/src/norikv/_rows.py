@@ -14,6 +14,7 @@ from ._arguments import (
     to_condition,
     to_consistency,
     to_flag,
+    to_json,
     to_keep_ttl,
     to_key,
     to_ms,
@@ -165,6 +166,26 @@ class Put:
 
     def read(self, _found: bool, _value: bytes, version: Version, _expiry_ms: float) -> Version:
         return version
+
+
+class PutJson(Put):
+    """A put in a batch or transaction that stores its value as JSON, as the client's ``put_json`` does."""
+
+    __slots__ = ()
+
+    @explained
+    def __init__(
+        self,
+        key: Bytes,
+        value: object,
+        *,
+        ttl: Optional[Seconds] = None,
+        keep_ttl: bool = False,
+        if_absent: bool = False,
+        if_version: VersionLike = OMITTED,
+    ) -> None:
+        encoded = to_json(key, value)
+        super().__init__(key, encoded, ttl=ttl, keep_ttl=keep_ttl, if_absent=if_absent, if_version=if_version)
 
 
 class Delete:

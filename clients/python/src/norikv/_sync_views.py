@@ -170,7 +170,7 @@ class _Reader:
         with_expiry: bool = False,
         timeout: Optional[Seconds] = None,
     ) -> Page[Any]:
-        """Returns entries and the next cursor, like the client's ``page``."""
+        """Returns entries and cursors, like the client's ``page``."""
         request = scan_request(prefix, start, start_after, end, reverse, keys_only, with_expiry)
         return self._client._drive(self._view.pages(request, None, timeout).page(limit, cursor))
 

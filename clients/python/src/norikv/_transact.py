@@ -318,7 +318,9 @@ class Run(Notifier):
             return
         if check_count:
             yield from self._submit(read, [])
-        raise error(buffer.rejection.code, f"{buffer.rejection.message}. {self.reruns.outcome()}")
+        raise error(
+            buffer.rejection.code, f"{buffer.rejection.message}. {self.reruns.outcome()}", key=buffer.rejection.key
+        )
 
     def _submit(self, read: list[Check], writes: list[Write]) -> Plan[None]:
         # The function's own checks are last: one that stems from an outdated read must cause a rerun, not an error.
@@ -340,17 +342,18 @@ class Run(Notifier):
             why = "The range or a leader has changed, or the run exceeded its limit of 10 s"
             _, subject, self.contended = self._ranges[failure.index]
             return error("CONFLICT", f"Conflict on {subject}: {why}")
-        key = quoted((checks if failure.reason == failure.REASON_CHECK else writes)[failure.index].key)
+        failed = (checks if failure.reason == failure.REASON_CHECK else writes)[failure.index].key
+        key = quoted(failed)
         if failure.reason == failure.REASON_CHECK and failure.index < read_count:
             self.contended = checks[failure.index].key
             return error("CONFLICT", f"Conflict on key {key}")
         if failure.reason == failure.REASON_CHECK and failure.index < read_count + len(self.writes.checks):
             code = "ALREADY_EXISTS" if checks[failure.index].absent else "VERSION_MISMATCH"
-            return error(code, f"The check of key {key} does not hold. {outcome}", current=current)
+            return error(code, f"The check of key {key} does not hold. {outcome}", key=failed, current=current)
         if failure.reason == failure.REASON_BOUNDS:
             message = f"The increment of key {key} would leave its bounds. {outcome}"
-            return out_of_range(message, current, read_expiry(failure.expires_at_ms))
-        return error("VERSION_MISMATCH", f"The touched key {key} does not exist. {outcome}")
+            return out_of_range(message, failed, current, read_expiry(failure.expires_at_ms))
+        return error("VERSION_MISMATCH", f"The touched key {key} does not exist. {outcome}", key=failed)
 
     def _fetch(self, is_done: Callable[[], bool], opening: tuple[list[bytes], bytes] = ([], b"")) -> Plan[None]:
         """Opens the view and gets the wanted keys, unless another caller makes ``is_done`` true first."""

@@ -8,7 +8,7 @@ from ._arguments import BATCH_BYTES_MAX, OMITTED, to_condition, to_int64, to_key
 from ._errors import NoriError, error, with_keys
 from ._messages import TxnRequest, TxnResponse
 from ._options import explained
-from ._rows import Columns, Delete, Put, Row, read_entry, read_expiry, read_version
+from ._rows import Columns, Delete, Put, read_entry, read_expiry, read_version
 from ._types import INTEGER_MAX, Bytes, CounterEntry, Entry, Seconds, Version, VersionLike, quoted
 
 TXN_OPERATIONS_MAX = 1000
@@ -189,28 +189,6 @@ class Txn:
         return TxnResult(reads, writes)
 
 
-class _PutKeepingTtl(Txn):
-    """The protocol has this put only as a write of a transaction. It has the result and the errors of a put."""
-
-    def __init__(self, put: Put) -> None:
-        is_conditional = put.if_absent or put.if_version is not None
-        checks = [check_of(put.key, put.if_version)] if is_conditional else []
-        super().__init__(checks, writes=[Put(put.key, put.value, keep_ttl=True)])
-        self._code = "ALREADY_EXISTS" if put.if_absent else "VERSION_MISMATCH"
-
-    def read(self, found: bool, value: bytes, version: Version, expiry_ms: float) -> Any:
-        result: TxnResult = super().read(found, value, version, expiry_ms)
-        if result.failed is None:
-            return result.writes[0].version
-        current = result.failed.current
-        state = "does not exist" if current is None else f"exists with version {current}"
-        return error(self._code, f"The key {state}. Nothing was written", current=current)
-
-
-def to_row(put: Put) -> Row:
-    return _PutKeepingTtl(put) if put.keep_ttl else put
-
-
 class Claimed(NamedTuple):
     """The result of a claim: the lock's token, or else the waiter's ticket."""
 
@@ -254,8 +232,8 @@ def _encode_write(write: Write) -> dict[str, Any]:
     return {"kind": 2, "key": write.key}
 
 
-def out_of_range(message: str, current: Optional[Version], expires_at: Optional[float]) -> NoriError:
-    failure = error("OUT_OF_RANGE", message, current=current)
+def out_of_range(message: str, key: bytes, current: Optional[Version], expires_at: Optional[float]) -> NoriError:
+    failure = error("OUT_OF_RANGE", message, key=key, current=current)
     if expires_at is not None:
         failure.expires_at, failure.retry_after = expires_at, max(0.001, expires_at - time.time())
     return failure
@@ -267,7 +245,8 @@ def incremented(result: TxnResult, increment: Increment, with_expiry: bool) -> U
         bounds = (("min", increment.min), ("max", increment.max))
         given = ", ".join(f"{name}={bound}" for name, bound in bounds if bound is not None)
         message = f"Adding {increment.by} would put the counter outside its bounds ({given}). Nothing was written"
-        raise out_of_range(with_keys(message, [increment.key]), result.failed.current, result.failed.expires_at)
+        key = increment.key
+        raise out_of_range(with_keys(message, [key]), key, result.failed.current, result.failed.expires_at)
     version, _, value, expires_at = result.writes[0]
     return CounterEntry(value or 0, version, expires_at) if with_expiry else value or 0
 
@@ -284,5 +263,5 @@ def touched(result: TxnResult) -> bool:
         current = result.failed.current
         state = "does not exist" if current is None else f"has version {current}"
         message = with_keys(f"The key {state}. Its expiry was not changed", [result.failed.key])
-        raise error("VERSION_MISMATCH", message, current=current)
+        raise error("VERSION_MISMATCH", message, key=result.failed.key, current=current)
     return result.ok

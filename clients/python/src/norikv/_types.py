@@ -14,7 +14,13 @@ from ._json import decode
 INTEGER_MAX = 2**53 - 1
 
 _KEY_TEXT_MAX = 100
-_VERSION = re.compile(r"([0-9]{1,32})\.([0-9]{1,32})")
+_TERM, _INDEX = "(?P<term>[0-9]{1,32})", "(?P<index>[0-9]{1,32})"
+_VERSION_FORMS = (
+    rf"{_TERM}\.{_INDEX}",
+    rf"\[ *{_TERM} *, *{_INDEX} *\]",
+    rf"\{{ *term *: *{_TERM} *, *index *: *{_INDEX} *\}}",
+    rf"\{{ *index *: *{_INDEX} *, *term *: *{_TERM} *\}}",
+)
 
 Bytes = Union[str, bytes, bytearray, memoryview]
 """A key or value. A ``str`` is sent as UTF-8."""
@@ -42,15 +48,19 @@ class Version(NamedTuple):
         return f"{self.term}.{self.index}"
 
     @classmethod
-    def parse(cls, text: str) -> "Version":
-        """Reads the text form, such as ``3.14``. Raises ``InvalidArgumentError`` for anything else."""
+    def parse(cls, text: "VersionLike") -> "Version":
+        """Reads ``3.14``, or a version in the JSON of any SDK. Raises ``InvalidArgumentError`` for anything else."""
+        if isinstance(text, (tuple, list)) and [type(part) for part in text] == [int, int]:
+            return checked_version(*text)
+        if isinstance(text, Mapping) and text.keys() == {"term", "index"}:
+            text = f"{text['term']}.{text['index']}"
         if not isinstance(text, str):
-            raise TypeError(f"A version's text form must be a string such as '3.14', not {type(text).__name__}")
-        match = _VERSION.fullmatch(text.strip())
-        if match is None:
-            message = f"{text[:80]!r} is not a version; expected a form such as 3.14"
-            raise InvalidArgumentError("INVALID_ARGUMENT", message)
-        return checked_version(int(match[1]), int(match[2]))
+            raise TypeError(f"A version must be a string such as '3.14' or its JSON form, not {type(text).__name__}")
+        bare = re.sub(r'"([\w.]+)"|\s', r" \1 ", text).strip()
+        for form in _VERSION_FORMS:
+            if match := re.fullmatch(form, bare):
+                return checked_version(int(match["term"]), int(match["index"]))
+        raise InvalidArgumentError("INVALID_ARGUMENT", f"{text[:80]!r} is not a version; expected a form such as 3.14")
 
 
 def checked_version(term: int, index: int) -> Version:
@@ -60,8 +70,8 @@ def checked_version(term: int, index: int) -> Version:
     raise InvalidArgumentError("INVALID_ARGUMENT", message)
 
 
-VersionLike = Union[Version, str, list[int]]
-"""A version, its text form, or the list that it becomes in JSON."""
+VersionLike = Union[Version, str, list[int], Mapping[str, Union[int, str]]]
+"""A version as any SDK, route or command serializes it, before or after that JSON is parsed."""
 
 
 def quoted(key: bytes) -> str:
@@ -154,9 +164,12 @@ Item = TypeVar("Item")
 # At run time, a named tuple can be generic only from Python 3.11 on.
 if TYPE_CHECKING:
 
-    class Page(NamedTuple, Generic[Item]):
+    class _PageFields(NamedTuple, Generic[Item]):
         entries: list[Item]
         cursor: Optional[str]
+
+    class Page(_PageFields[Item]):
+        previous: Optional[str]
 
     class Committed(NamedTuple, Generic[Item]):
         result: Item
@@ -170,11 +183,17 @@ else:
         result: Any
         versions: Versions
 
-    class Page(NamedTuple):
-        """The result of ``page``. The cursor selects the next page, is URL-safe, and is ``None`` on the last page."""
-
+    class _PageFields(NamedTuple):
         entries: list
         cursor: Optional[str]
+
+    class Page(_PageFields):
+        """The result of ``page``. It unpacks as its entries and ``cursor``.
+
+        ``cursor`` selects the next page, and ``previous`` the one before. They are URL-safe, and ``None`` at the ends.
+        """
+
+        previous = None
 
 
 class CounterEntry(NamedTuple):
@@ -218,6 +237,8 @@ class NoriError(Exception):
     code: str
     """A stable error code such as ``VERSION_MISMATCH``, the same in all SDKs."""
     message: str
+    key: Optional[bytes] = None
+    """The key of a failed condition or increment."""
     current: Optional[Version]
     """The key's current version if a condition failed. ``None`` if the key does not exist."""
     retry_after: Optional[float]
@@ -246,4 +267,4 @@ class NoriError(Exception):
 
 
 class InvalidArgumentError(NoriError, ValueError):
-    """``INVALID_ARGUMENT``, ``CROSS_SHARD``: the request is invalid, and retrying cannot help."""
+    """``INVALID_ARGUMENT``: the request is invalid, and retrying cannot help."""

@@ -45,7 +45,7 @@ class WriteBuffer:
             if self.rejection is None and not (check.absent if isinstance(write, Delete) else check.present):
                 kind = type(write).__name__.lower()
                 message = f"The check of key {quoted(key)} does not hold after the transaction's own {kind}"
-                self.rejection = error("ALREADY_EXISTS" if check.absent else "VERSION_MISMATCH", message)
+                self.rejection = error("ALREADY_EXISTS" if check.absent else "VERSION_MISMATCH", message, key=key)
             return
         # The call reports the first condition that fails.
         if self.rejection is None:
@@ -162,11 +162,11 @@ def _add_to(stored: Optional[bytes], increment: Increment, low: Optional[int], h
     """Returns the value after an increment, as a node computes it."""
     text, key = b"0" if stored is None else stored, quoted(increment.key)
     if not _COUNTER.fullmatch(text) or not -(2**63) <= int(text) < 2**63:
-        raise error("NOT_A_NUMBER", f"The incremented key {key} does not hold a 64-bit integer")
+        raise error("NOT_A_NUMBER", f"The incremented key {key} does not hold a 64-bit integer", key=increment.key)
     value = int(text) + increment.by
     if (-(2**63) if low is None else low) <= value <= (2**63 - 1 if high is None else high):
         return b"%d" % value
-    raise error("OUT_OF_RANGE", f"The increment of key {key} would leave its bounds")
+    raise error("OUT_OF_RANGE", f"The increment of key {key} would leave its bounds", key=increment.key)
 
 
 def _merge(first: Write, second: Write) -> Optional[Write]:

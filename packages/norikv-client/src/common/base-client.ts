@@ -31,7 +31,7 @@ import { iterateScan } from './scan-iterator.js';
 import { type ScanRange, type ScanSource, scanRange } from './scan-pages.js';
 import { SnapshotReader, SnapshotView } from './snapshot.js';
 import { runTransact } from './transact.js';
-import { type ShardOf, Transactions, type TxnSender } from './transactions.js';
+import type { Transactions } from './transactions.js';
 import type {
   Counter,
   ExpiryIncrementOptions,
@@ -100,9 +100,7 @@ const showsOneInstant = (snapshot: boolean | undefined, consistency: number): bo
 interface ClientBackend {
   readonly scope: ClientScope;
   readonly rows: RowBuilders;
-  readonly sendTxn: TxnSender;
-  /** Absent if the client does not route to leaders. */
-  readonly shardOf?: ShardOf;
+  readonly transactions: Transactions;
   readonly locks: LockSession;
   readonly watch: RecipeClient['watch'];
   /** Checks the options, and reads the key as bytes. */
@@ -135,7 +133,7 @@ export abstract class BaseClient {
 
   protected constructor(backend: ClientBackend) {
     this.#backend = backend;
-    this.#transactions = new Transactions(backend.sendTxn, backend.rows, backend.scope, backend.shardOf);
+    this.#transactions = backend.transactions;
     this.#ranges = new RangeReader(backend.rows, CLIENT_READS, (range, options) => this.#scanSource(range, options));
     this.#recipes = {
       scope: backend.scope,
@@ -460,8 +458,8 @@ export abstract class BaseClient {
   }
 
   /**
-   * Reads up to `limit` entries of a scan, and returns a cursor for the next ones. A cursor does not expire, and cannot
-   * select keys outside the prefix and bounds, so it may come from an untrusted caller.
+   * Reads up to `limit` entries of a scan, with cursors for the next and previous ones. A cursor does not expire, and
+   * cannot select keys outside the prefix and bounds, so it may come from an untrusted caller.
    *
    * @throws NoriError `INVALID_ARGUMENT` if the cursor is damaged, or from another prefix or direction
    */

@@ -1,7 +1,7 @@
 // Validates call options and converts them to their wire values.
 import { Consistency as ConsistencyNumber, LIMITS } from 'norikv-protocol';
 import { invalidArgument, NoriError, valueText } from './errors.js';
-import type { Consistency, FreshnessOptions, Version } from './types.js';
+import type { Consistency, FreshnessOptions, Version, VersionLike } from './types.js';
 
 /** The longest delay that `setTimeout` accepts. */
 export const TIMEOUT_MAX_MS = 2 ** 31 - 1;
@@ -100,14 +100,26 @@ export const toClusterId = (clusterId: string | undefined): string | undefined =
   throw invalidArgument('clusterId must be 32 hex digits, as norikv status shows them');
 };
 
-/** Validates and copies a version. */
-export const toVersion = (version: Version | undefined, name = 'ifVersion'): Version | undefined => {
+const VERSION_TEXT =
+  /^(?:(\d+)\.(\d+)|\[ *(\d+) *, *(\d+) *\]|\{ *term *: *(\d+) *, *index *: *(\d+) *\}|\{ *index *: *(\d+) *, *term *: *(\d+) *\})$/;
+
+const partsOfText = (text: string): number[] | undefined => {
+  const match = VERSION_TEXT.exec(text.replace(/"([\w.]+)"|\s/g, ' $1 ').trim());
+  const parts = match?.slice(1).filter(Boolean).map(Number);
+  return match?.[7] ? parts!.reverse() : parts;
+};
+
+/** Protobuf's JSON has the parts as strings. */
+const toPart = (name: string, part: unknown): number =>
+  checkInteger(name, typeof part === 'string' && /^\d+$/.test(part) ? Number(part) : part, 0, LIMITS.integerMax);
+
+/** Validates and copies a version. A number is refused, because 3.10 and 3.1 are different versions. */
+export const toVersion = (version: VersionLike | undefined, name = 'ifVersion'): Version | undefined => {
   if (version === undefined) return undefined;
-  if (typeof version !== 'object' || version === null) {
-    throw invalidArgument(`${name} must be { term, index }; parseVersion converts text such as '3.14'`);
+  const given = typeof version === 'string' ? partsOfText(version) : version;
+  if (typeof given !== 'object' || given === null || (Array.isArray(given) && given.length !== 2)) {
+    throw invalidArgument(`${name} is ${valueText(version)}, which is not a version like '3.14' or { term, index }`);
   }
-  return {
-    term: checkInteger(`${name}.term`, version.term, 0, LIMITS.integerMax),
-    index: checkInteger(`${name}.index`, version.index, 0, LIMITS.integerMax),
-  };
+  const [term, index] = Array.isArray(given) ? given : [(given as Version).term, (given as Version).index];
+  return { term: toPart(`${name}.term`, term), index: toPart(`${name}.index`, index) };
 };

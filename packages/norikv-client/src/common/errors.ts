@@ -1,5 +1,5 @@
 import type { ErrorCodeName } from 'norikv-protocol';
-import type { BatchResult, Version } from './types.js';
+import type { BatchResult, Bytes, Version } from './types.js';
 
 /** The error codes of the protocol, plus two that only the client produces. */
 export type NoriErrorCode =
@@ -28,6 +28,8 @@ export interface Attempt {
 
 /** Structured details of a {@link NoriError}. */
 export interface NoriErrorDetails {
+  /** The key of a failed condition or increment: a string, or bytes if it is not valid UTF-8. */
+  readonly key?: Bytes | undefined;
   /** For `VERSION_MISMATCH` and `ALREADY_EXISTS`: the key's current version. Absent if the key does not exist. */
   readonly current?: Version | undefined;
   /** Failed attempts, oldest first. Beyond 32, only the first and the last 31 are kept. */

@@ -43,6 +43,7 @@ export type {
   Paged,
   PutOptions,
   PutResult,
+  PutValue,
   ResultBytes,
   ScanEntry,
   ScanKey,
@@ -51,6 +52,7 @@ export type {
   UpdateOptions,
   Updater,
   Version,
+  VersionLike,
 } from './types.js';
 export { DELETE, KEEP } from './update.js';
 export { compareVersions, formatVersion, parseVersion } from './version.js';

@@ -1,7 +1,7 @@
 import { LIMITS } from 'norikv-protocol';
 import { checkCall, type RangeShapes } from './call-options.js';
 import { checkInteger, checkSignal, checkTimeout } from './checks.js';
-import { encodeCursor, rangeAfter } from './page-cursor.js';
+import { decodeCursor, encodeCursor, rangeFrom } from './page-cursor.js';
 import { checkBounds, checkPrefix } from './range-checks.js';
 import type { RowBuilders } from './rows.js';
 import { iterateScan } from './scan-iterator.js';
@@ -35,18 +35,21 @@ export class RangeReader {
   }
 
   async page(options: Paged<AnyScanOptions>, extra: unknown): Promise<Page<ScanKey<Bytes>>> {
-    const range = rangeAfter(this.#range('page', options, extra), options.cursor);
+    const listing = this.#range('page', options, extra);
+    const position = decodeCursor(listing, options.cursor);
     const limit = checkInteger('limit', options.limit ?? PAGE_LIMIT_DEFAULT, 1, LIMITS.scanLimitMax);
     const format = toFormat(options.as);
     const { timeoutMs, signal, snapshot = false } = options;
     const found: ScanKey[] = [];
     // One more entry shows whether this page is the last.
-    const entries = this.#iterate(range, { timeoutMs, signal, snapshot }, limit + 1, undefined);
+    const entries = this.#iterate(rangeFrom(listing, position), { timeoutMs, signal, snapshot }, limit + 1, undefined);
     for await (const entry of entries) found.push(entry as ScanKey);
-    return {
-      entries: found.slice(0, limit).map((entry) => decodeKeyed(entry, format)),
-      cursor: found.length > limit ? encodeCursor(range, found[limit - 1]!.key) : undefined,
-    };
+    const { isBackward } = position;
+    const onward = found.length > limit ? encodeCursor(listing, { isBackward, key: found[limit - 1]!.key }) : undefined;
+    const back = position.key && encodeCursor(listing, { isBackward: !isBackward, key: found[0]?.key });
+    const kept = found.slice(0, limit).map((entry) => decodeKeyed(entry, format));
+    if (isBackward) return { entries: kept.reverse(), cursor: back, previous: onward };
+    return { entries: kept, cursor: onward, previous: back };
   }
 
   async count(options: CountOptions, extra: unknown): Promise<number> {

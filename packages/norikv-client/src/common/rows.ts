@@ -4,7 +4,7 @@ import { LIMITS, OPERATION_KIND } from 'norikv-protocol';
 import type { OperationRow } from '../operation.js';
 import { toKeepTtl, toTtl, toVersion } from './checks.js';
 import { invalidArgument, NoriError } from './errors.js';
-import type { Bytes, Version } from './types.js';
+import type { Bytes, VersionLike } from './types.js';
 import { withKeys } from './values.js';
 
 const NO_BYTES = new Uint8Array(0);
@@ -22,7 +22,7 @@ export interface PutConditions {
   readonly ttlMs?: number | undefined;
   readonly keepTtl?: boolean | undefined;
   readonly ifAbsent?: boolean | undefined;
-  readonly ifVersion?: Version | undefined;
+  readonly ifVersion?: VersionLike | undefined;
 }
 
 /** A put or delete. One with `keepTtl` must be sent as a transaction. */
@@ -41,7 +41,7 @@ const notBytes = (name: string, given: unknown): NoriError => {
   if (/ArrayBuffer\]$/.test(Object.prototype.toString.call(given))) hint = '; wrap it in new Uint8Array(…)';
   else if (kind === 'number' || kind === 'bigint') hint = `; use String(${name})`;
   else if (name === 'value' && (kind === 'object' || kind === 'boolean' || kind === 'null')) {
-    hint = '; use putJson, and read it with getJson';
+    hint = "; use putJson, or in a batch or txn type: 'putJson', and read it with getJson";
   }
   return invalidArgument(`${name} must be a string or a Uint8Array, not ${kind}${hint}`);
 };
@@ -113,7 +113,7 @@ export const rowBuilders = (memory: Memory) => {
     return toKeepTtl(keepTtl, ttlMs) ? { ...row, keepTtl: true } : row;
   };
 
-  const deleteRow = (key: Bytes, ifVersion: Version | undefined): OperationRow => ({
+  const deleteRow = (key: Bytes, ifVersion: VersionLike | undefined): OperationRow => ({
     kind: OPERATION_KIND.delete,
     key: toKey(key),
     value: NO_BYTES,

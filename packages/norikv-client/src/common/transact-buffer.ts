@@ -3,7 +3,7 @@ import type { TxnCheckFields, TxnWriteFields } from 'norikv-protocol';
 import { invalidArgument, NoriError } from './errors.js';
 import { binaryText } from './key-order.js';
 import type { Version } from './types.js';
-import { keyText, toText } from './values.js';
+import { keyDetail, keyText, toText } from './values.js';
 
 type Increment = Extract<TxnWriteFields, { kind: 'increment' }>;
 
@@ -49,11 +49,15 @@ export const incremented = (
 ): Uint8Array | NoriError => {
   const text = stored ? (toText(stored) ?? '') : '0';
   if (!/^-?\d{1,20}$/.test(text) || !isInt64(BigInt(text))) {
-    return new NoriError('NOT_A_NUMBER', `The incremented key ${keyText(key)} does not hold a 64-bit integer`);
+    return new NoriError(
+      'NOT_A_NUMBER',
+      `The incremented key ${keyText(key)} does not hold a 64-bit integer`,
+      keyDetail(key),
+    );
   }
   const value = BigInt(text) + by;
   if (isInt64(value) && value >= (min ?? value) && value <= (max ?? value)) return new TextEncoder().encode(`${value}`);
-  return new NoriError('OUT_OF_RANGE', `The increment of key ${keyText(key)} would leave its bounds`);
+  return new NoriError('OUT_OF_RANGE', `The increment of key ${keyText(key)} would leave its bounds`, keyDetail(key));
 };
 
 export const checkOf = (key: Uint8Array, version: Version | undefined): TxnCheckFields =>
@@ -107,6 +111,7 @@ export class TransactBuffer {
       this.rejection ??= new NoriError(
         check.kind === 'absent' ? 'ALREADY_EXISTS' : 'VERSION_MISMATCH',
         `The check of key ${keyText(check.key)} does not hold after the transaction's own ${kind}`,
+        keyDetail(check.key),
       );
     }
   }

@@ -15,7 +15,7 @@ import { checkOf, incremented, TransactBuffer } from './transact-buffer.js';
 import { type CoveredPage, overlaidPages } from './transact-overlay.js';
 import { outOfRange } from './transactions.js';
 import type { OperationOptions, Version } from './types.js';
-import { keyText } from './values.js';
+import { keyDetail, keyText } from './values.js';
 import { formatVersion } from './version.js';
 import { EMPTY_TXN, ignore, openedView, readInParts, type ViewHost } from './view-reader.js';
 
@@ -257,7 +257,9 @@ export class TransactRun {
     }
     if (rejection === undefined) return await this.#submit(added, [...writes.values()]);
     const error = checkCount > 0 ? await this.#submit(added, []) : undefined;
-    return error ?? new NoriError(rejection.code, `${rejection.message}, so ${this.#reruns.outcome}`);
+    return (
+      error ?? new NoriError(rejection.code, `${rejection.message}, so ${this.#reruns.outcome}`, rejection.details)
+    );
   }
 
   /** @param added the checks for what the function has read through the client */
@@ -307,11 +309,14 @@ export class TransactRun {
     }
     if (reason === 'bounds') {
       const message = `The increment of ${subject} would leave its bounds, so ${this.#reruns.outcome}`;
-      return outOfRange(message, current, expiresAtMs, this.#host.scope.clock);
+      return outOfRange(message, key, current, expiresAtMs, this.#host.scope.clock);
     }
     const what = reason === 'check' ? `The check of ${subject} does not hold` : `The touched ${subject} does not exist`;
     const code = kind === 'absent' ? 'ALREADY_EXISTS' : 'VERSION_MISMATCH';
-    return new NoriError(code, `${what}, so ${this.#reruns.outcome}`, current && { current });
+    return new NoriError(code, `${what}, so ${this.#reruns.outcome}`, {
+      ...keyDetail(key),
+      ...(current && { current }),
+    });
   }
 
   async #enqueue(key: Uint8Array, id: string): Promise<Read> {

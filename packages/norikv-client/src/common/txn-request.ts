@@ -6,6 +6,7 @@ import { invalidArgument, valueText } from './errors.js';
 import type { RowBuilders } from './rows.js';
 import type { Increment, Txn, TxnCheck, TxnWrite } from './txn-types.js';
 import type { Bytes } from './types.js';
+import { valueOfPut } from './values.js';
 
 const SAFE_MAX = BigInt(Number.MAX_SAFE_INTEGER);
 const SAFE_MIN = -SAFE_MAX;
@@ -50,12 +51,13 @@ export const txnConverter = ({ toKey, toValue }: RowBuilders): ((txn: Txn) => Tx
 
   const toWrite = (write: TxnWrite, at: number): TxnWriteFields => {
     switch (write?.type) {
-      case 'put': {
-        const { key, value, ttlMs, keepTtl } = checkCall(write, TXN_PUT);
+      case 'put':
+      case 'putJson': {
+        const { key, ttlMs, keepTtl } = checkCall(write, TXN_PUT);
         return {
           kind: 'put',
           key: toKey(key),
-          value: toValue(value, key),
+          value: toValue(valueOfPut(write), key),
           ttlMs: toTtl(ttlMs),
           keepTtl: toKeepTtl(keepTtl, ttlMs),
         };
@@ -67,7 +69,7 @@ export const txnConverter = ({ toKey, toValue }: RowBuilders): ((txn: Txn) => Tx
       case 'touch':
         return { kind: 'touch', key: toKey(write.key), ttlMs: toTouchTtl(checkCall(write, TXN_TOUCH).ttlMs) };
       default:
-        throw invalidArgument(`writes[${at}].type must be put, delete, increment or touch`);
+        throw invalidArgument(`writes[${at}].type must be put, putJson, delete, increment or touch`);
     }
   };
 

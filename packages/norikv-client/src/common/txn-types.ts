@@ -1,9 +1,9 @@
 // Arguments and results of transactions. See docs/transactions.md.
-import type { Bytes, GetResult, OperationOptions, Version } from './types.js';
+import type { Bytes, GetResult, OperationOptions, PutValue, Version, VersionLike } from './types.js';
 
 /** A condition on the state before the writes. It has exactly one of `version`, `absent` and `present`. */
 export type TxnCheck =
-  | { readonly key: Bytes; readonly version: Version; readonly absent?: never; readonly present?: never }
+  | { readonly key: Bytes; readonly version: VersionLike; readonly absent?: never; readonly present?: never }
   | { readonly key: Bytes; readonly absent: true; readonly version?: never; readonly present?: never }
   | { readonly key: Bytes; readonly present: true; readonly version?: never; readonly absent?: never };
 
@@ -21,15 +21,13 @@ export interface Increment<By extends number | bigint = number | bigint> {
 
 /** One write of a transaction. A touch with `ttlMs: null` removes the expiry. */
 export type TxnWrite =
-  | {
-      readonly type: 'put';
+  | (PutValue & {
       readonly key: Bytes;
-      readonly value: Bytes;
       /** The time to live in milliseconds. Default: no expiry. */
       readonly ttlMs?: number | undefined;
       /** Keep the key's expiry, instead of a `ttlMs`. An absent key gets none. */
       readonly keepTtl?: boolean | undefined;
-    }
+    })
   | { readonly type: 'delete'; readonly key: Bytes }
   | ({ readonly type: 'increment'; readonly key: Bytes } & Increment)
   | { readonly type: 'touch'; readonly key: Bytes; readonly ttlMs: number | null };
@@ -107,5 +105,5 @@ export interface TouchOptions extends OperationOptions {
   /** The new time to live in milliseconds, or null for no expiry. */
   readonly ttlMs: number | null;
   /** Touch only if the key has this version; otherwise `VERSION_MISMATCH`. */
-  readonly ifVersion?: Version;
+  readonly ifVersion?: VersionLike;
 }

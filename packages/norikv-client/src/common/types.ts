@@ -20,6 +20,9 @@ export interface Version {
   readonly index: number;
 }
 
+/** A version as any SDK, route or command serializes it: also `'3.14'`, `[3, 14]`, or the JSON text of these. */
+export type VersionLike = Version | string | readonly [term: number, index: number];
+
 /**
  * The consistency level of a read.
  *
@@ -74,7 +77,7 @@ export interface PutOptions extends OperationOptions {
   /** Write only if the key does not exist; otherwise `ALREADY_EXISTS`. */
   readonly ifAbsent?: boolean;
   /** Write only if the key has this version; otherwise `VERSION_MISMATCH`. */
-  readonly ifVersion?: Version;
+  readonly ifVersion?: VersionLike;
 }
 
 /** Options of `get`. */
@@ -95,7 +98,7 @@ export interface GetManyOptions extends GetOptions {
 /** Options of `delete`. */
 export interface DeleteOptions extends OperationOptions {
   /** Delete only if the key has this version; otherwise `VERSION_MISMATCH`. */
-  readonly ifVersion?: Version;
+  readonly ifVersion?: VersionLike;
 }
 
 /** Options of `update` and `updateJson`. The deadline covers all rounds, including the time spent in the function. */
@@ -131,29 +134,30 @@ export interface JsonResult<T> {
 /** Options of `batch`. */
 export interface BatchOptions extends OperationOptions {
   /**
-   * If true (the default), all operations are applied or none is. Their keys must share a shard, which a hash tag such
-   * as `{user:42}:name` ensures, and conditions are evaluated against the state before the batch. If false, the
-   * operations are independent and may be applied in any order.
+   * If true (the default), all operations are applied or none is, and conditions are evaluated against the state before
+   * the batch. If false, the operations are independent and may be applied in any order.
    */
   readonly atomic?: boolean | undefined;
 }
 
+/** The value of a put in a batch or transaction. `putJson` stores it as JSON. */
+export type PutValue =
+  { readonly type: 'put'; readonly value: Bytes } | { readonly type: 'putJson'; readonly value: unknown };
+
 /** One write of a batch. */
 export type BatchOperation =
-  | {
-      readonly type: 'put';
+  | (PutValue & {
       readonly key: Bytes;
-      readonly value: Bytes;
       /** The time to live in milliseconds. Default: no expiry. */
       readonly ttlMs?: number | undefined;
-      /** Only with `atomic: false`. For an atomic write, use `txn`. */
+      /** Keep the key's expiry, instead of a `ttlMs`. An absent key gets none. */
       readonly keepTtl?: boolean | undefined;
       /** Write only if the key does not exist; otherwise `ALREADY_EXISTS`. */
       readonly ifAbsent?: boolean;
       /** Write only if the key has this version; otherwise `VERSION_MISMATCH`. */
-      readonly ifVersion?: Version;
-    }
-  | { readonly type: 'delete'; readonly key: Bytes; readonly ifVersion?: Version };
+      readonly ifVersion?: VersionLike;
+    })
+  | { readonly type: 'delete'; readonly key: Bytes; readonly ifVersion?: VersionLike };
 
 /** A range of keys, by default all. Bounds are whole keys and compare bytewise. A key must match `prefix` too. */
 export interface KeyRange {
@@ -208,16 +212,18 @@ export interface ScanOptions extends KeyScanOptions {
 
 /** The options of a scan, for `page`. `limit` is from 1 to 10,000, and 100 by default. */
 export type Paged<Options = ScanOptions> = Options & {
-  /** From the previous page. Undefined, null and the empty string select the first page. */
+  /** The `cursor` or `previous` of another page. Undefined, null and the empty string select the first page. */
   readonly cursor?: string | null | undefined;
 };
 
 /** The result of `page`. */
 export interface Page<Entry = ScanEntry> {
-  /** Fewer than `limit` only on the last page. */
+  /** Fewer than `limit` only at an end of the range. */
   readonly entries: Entry[];
   /** Selects the next page, and needs no escaping in a URL. Undefined on the last page. */
   readonly cursor: string | undefined;
+  /** Selects the previous page, if you pass it as `cursor`. Undefined on the first page. */
+  readonly previous: string | undefined;
 }
 
 /** Options of `deletePrefix`. */

@@ -2,7 +2,7 @@
 
 import { parseJson, stringifyJson } from 'nori-observe/json';
 import { errorText, invalidArgument, NoriError, shortened, valueText } from './errors.js';
-import type { Bytes, Format, GetResult, Version } from './types.js';
+import type { Bytes, Format, GetResult, PutValue, Version } from './types.js';
 
 /** @param expiresAtMs 0 if the key does not expire */
 export const toEntry = <Value>(value: Value, version: Version, expiresAtMs: number): GetResult<Value> =>
@@ -31,14 +31,32 @@ export const keyText = (key: Bytes): string => {
 };
 
 /**
- * Appends the key of a failed request to its message. A node names no key, because its logs must not contain any. It
- * gives the position of the write that has failed, if there are several.
+ * A node names no key, because its logs must not contain any. It gives the position of the write that has failed, if
+ * there are several.
+ */
+const failedKeys = (message: string, keys: readonly Bytes[]): readonly Bytes[] => {
+  const failed = keys[Number(/\((?:write|operation) (\d+)/.exec(message)?.[1])];
+  return failed ? [failed] : keys;
+};
+
+/** For the details of an error about one key. */
+export const keyDetail = (key: Bytes): { key: Bytes } => ({
+  key: typeof key === 'string' ? key : (toText(key) ?? new Uint8Array(key)),
+});
+
+const CONDITION_CODES = ['VERSION_MISMATCH', 'ALREADY_EXISTS', 'OUT_OF_RANGE', 'NOT_A_NUMBER'];
+
+/** The {@link keyDetail} of a node's error, if a condition or increment has failed. `keys` are as in {@link withKeys}. */
+export const conditionKey = (code: string, message: string, keys: readonly Bytes[]): { key?: Bytes } =>
+  CONDITION_CODES.includes(code) && keys.length > 0 ? keyDetail(failedKeys(message, keys)[0]!) : {};
+
+/**
+ * Appends the key of a failed request to its message.
  *
  * @param keys those of the request, starting with its writes
  */
 export const withKeys = (message: string, keys: readonly Bytes[]): string => {
-  const failed = keys[Number(/\((?:write|operation) (\d+)/.exec(message)?.[1])];
-  const named = failed ? [failed] : keys;
+  const named = failedKeys(message, keys);
   const texts = [...new Set(named.slice(0, KEYS_NAMED_MAX).map(keyText))];
   if (named.length > KEYS_NAMED_MAX) texts.push('…');
   return texts.length === 0
@@ -52,7 +70,12 @@ export const namingKeys =
   (error: unknown): never => {
     if (!(error instanceof NoriError) || error.code === 'CONFLICT') throw error;
     const { code, message, details, cause } = error;
-    throw new NoriError(code, withKeys(message, keys), details, cause === undefined ? {} : { cause });
+    throw new NoriError(
+      code,
+      withKeys(message, keys),
+      { ...details, ...conditionKey(code, message, keys) },
+      cause === undefined ? {} : { cause },
+    );
   };
 
 /** Checks the option `as`. Returns undefined for bytes. */
@@ -111,3 +134,7 @@ export const encodeJson = (key: Bytes, value: unknown): string => {
     throw new NoriError('INVALID_ARGUMENT', message, {}, { cause });
   }
 };
+
+/** The bytes or text that a put in a batch or transaction stores. */
+export const valueOfPut = (put: PutValue & { readonly key: Bytes }): Bytes =>
+  put.type === 'put' ? put.value : encodeJson(put.key, put.value);

@@ -1,22 +1,23 @@
 // The order of versions, and their text form as the CLI, the REST API and the other SDKs write it.
 import { toVersion } from './checks.js';
-import { invalidArgument, valueText } from './errors.js';
-import type { Version } from './types.js';
-
-/** Orders two versions of one key, or two fencing tokens: negative if `a` is older, 0 if equal, positive if newer. */
-export const compareVersions = (a: Version, b: Version): number => a.term - b.term || a.index - b.index;
-
-/** Returns the text form of a version: term and index, as in `3.14`. */
-export const formatVersion = ({ term, index }: Version): string => `${term}.${index}`;
+import type { Version, VersionLike } from './types.js';
 
 /**
- * Parses the text form of a version, with or without the quotes of an ETag.
+ * Converts a version as any SDK, route or command serializes it, including an ETag.
  *
  * @throws NoriError `INVALID_ARGUMENT`
  */
-export const parseVersion = (text: string): Version => {
-  // A number is refused, because 3.10 and 3.1 are different versions.
-  const match = typeof text === 'string' ? /^("?)(\d+)\.(\d+)\1$/.exec(text.trim()) : null;
-  if (match === null) throw invalidArgument(`${valueText(text)} is not a version; expected a string like '3.14'`);
-  return toVersion({ term: Number(match[2]), index: Number(match[3]) })!;
+export const parseVersion = (version: VersionLike): Version => toVersion(version ?? (null as never), 'The argument')!;
+
+/** Orders two versions of one key, or two fencing tokens: negative if `a` is older, 0 if equal, positive if newer. */
+export const compareVersions = (a: VersionLike, b: VersionLike): number => {
+  const first = parseVersion(a);
+  const second = parseVersion(b);
+  return first.term - second.term || first.index - second.index;
+};
+
+/** Returns the text form of a version: term and index, as in `3.14`. */
+export const formatVersion = (version: VersionLike): string => {
+  const { term, index } = parseVersion(version);
+  return `${term}.${index}`;
 };

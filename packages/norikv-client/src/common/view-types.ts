@@ -76,7 +76,7 @@ interface Reads<V, Options, Get = Options> {
   ): AsyncGenerator<ScanEntry<Decoded<F, T>, string>, void, undefined>;
   /** With `keysOnly: true` and `as`, the keys are strings. A binary key is `INVALID_ARGUMENT`. */
   scan(options: As<ViewKeyScanOptions & Options>): AsyncGenerator<ScanKey<string>, void, undefined>;
-  /** Reads up to `limit` entries of a scan, and returns a cursor for the next ones. */
+  /** Reads up to `limit` entries of a scan, with cursors for the next and previous ones. */
   page(options?: Paged<ViewScanOptions & Options>): Promise<Page>;
   /** With `keysOnly: true`, the entries have no value or version. */
   page(options: Paged<ViewKeyScanOptions & Options>): Promise<Page<ScanKey>>;

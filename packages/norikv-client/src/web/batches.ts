@@ -1,7 +1,7 @@
 import { OPERATION_KIND } from 'norikv-protocol';
 import { NoriError } from '../common/errors.js';
 import type { OperationOptions } from '../common/types.js';
-import { toEntry, withKeys } from '../common/values.js';
+import { conditionKey, toEntry, withKeys } from '../common/values.js';
 import type { Call, Origin, Rpc } from './call.js';
 import type { CallContext } from './call-context.js';
 import { type BatchRow, batchRequest, type Identity, responses } from './messages.js';
@@ -128,4 +128,9 @@ export class Batches {
 }
 
 const naming = ({ code, message, details, cause }: NoriError, key: Uint8Array): NoriError =>
-  new NoriError(code, withKeys(message, [key]), details, cause === undefined ? {} : { cause });
+  new NoriError(
+    code,
+    withKeys(message, [key]),
+    { ...details, ...conditionKey(code, message, [key]) },
+    cause === undefined ? {} : { cause },
+  );

@@ -9,11 +9,10 @@ import { checkKeyCount, checkSignal, checkTimeout, toConsistency, toMaxStaleness
 import { ClientScope, type Clock } from '../common/client-scope.js';
 import { deletesInFlightMax } from '../common/delete-prefix.js';
 import { invalidArgument, NoriError } from '../common/errors.js';
-import { putKeepingTtl } from '../common/keep-ttl.js';
 import { LockSession } from '../common/lock-session.js';
 import { unpooledRows } from '../common/rows.js';
 import type { ScanPage, ScanRange, ScanSource } from '../common/scan-pages.js';
-import { withOwnValues } from '../common/transactions.js';
+import { Transactions, withOwnValues } from '../common/transactions.js';
 import type {
   AnyFormat,
   Bytes,
@@ -71,6 +70,7 @@ export class NoriClient extends BaseClient {
   readonly #batches = new Batches((...args) => this.#call(...args));
   readonly #locks: LockSession;
   readonly #scope: ClientScope;
+  readonly #transactions: Transactions;
 
   private constructor(context: CallContext) {
     // `private` is not enforced for JavaScript callers.
@@ -82,11 +82,12 @@ export class NoriClient extends BaseClient {
         this.#sendTxn(key, request, isWrite, options, activeTraceparent(), 0, via),
       ),
     );
+    const transactions = new Transactions((...args) => this.#sendTxn(...args), unpooledRows, scope);
     super({
       scope,
       locks,
       rows: unpooledRows,
-      sendTxn: (...args) => this.#sendTxn(...args),
+      transactions,
       watch: (...args) => new ChangeFeed(scope, open, ...args),
       get: async (key, options, extra) => this.#get(key, checkCall(options, GET, extra), activeTraceparent()),
       checkRoom: (count) => {
@@ -105,6 +106,7 @@ export class NoriClient extends BaseClient {
     this.#context = context;
     this.#locks = locks;
     this.#scope = scope;
+    this.#transactions = transactions;
   }
 
   /**
@@ -150,16 +152,11 @@ export class NoriClient extends BaseClient {
 
   async #put(key: Bytes, value: Bytes, options: PutOptions, traceparent: string): Promise<PutResult> {
     const row = putRow(key, value, options);
+    if (row.keepTtl) return (await this.#transactions.write([row], options, traceparent))[0]!;
     const request = (identity: Identity) => putRequest(row, identity);
     const decode = (response: Uint8Array) => responses.put(response);
-    const sent = row.keepTtl
-      ? putKeepingTtl(row, (txn) => this.#sendTxn(row.key, txn, true, options, traceparent))
-      : this.#batches.send(
-          row,
-          { method: 'Put', key: row.key, value: row.value, request, decode },
-          options,
-          traceparent,
-        );
+    const rpc = { method: 'Put', key: row.key, value: row.value, request, decode } as const;
+    const sent = this.#batches.send(row, rpc, options, traceparent);
     return this.#scope.ownWrites.record(sent, row);
   }
 

@@ -5,6 +5,7 @@ import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { BaseClient } from '../../src/common/base-client.js';
 import { CLIENT_READS, checkCall, PUT } from '../../src/common/call-options.js';
 import { unpooledRows } from '../../src/common/rows.js';
+import { Transactions } from '../../src/common/transactions.js';
 import { Credentials, formatVersion, NoriClient, parseVersion } from '../../src/index.js';
 import { KeyvNori } from '../../src/keyv.js';
 import { NoriClient as WebClient } from '../../src/web.js';
@@ -134,7 +135,13 @@ describe('every call refuses an unknown option, and a condition or prefix withou
 
   test('in a snapshot and a transaction', async () => {
     const sendTxn = vi.fn(async () => ({ ok: true, reads: [], writes: [], view: utf8('view') }));
-    const backend = { scope: new ScriptedClient().scope, rows: unpooledRows, traceparent: () => '', sendTxn };
+    const { scope } = new ScriptedClient();
+    const backend = {
+      scope,
+      rows: unpooledRows,
+      traceparent: () => '',
+      transactions: new Transactions(sendTxn, unpooledRows, scope),
+    };
     const db = Reflect.construct(BaseClient, [backend]);
     await db.transact((tx) => expectRefusals(tx, TX));
     expect(sendTxn).not.toHaveBeenCalled();

@@ -8,6 +8,7 @@ import { BaseClient } from '../../src/common/base-client.js';
 import { toConsistency } from '../../src/common/checks.js';
 import { unpooledRows } from '../../src/common/rows.js';
 import type { ScanRange } from '../../src/common/scan-pages.js';
+import { Transactions } from '../../src/common/transactions.js';
 import { NoriError, type NoriErrorCode } from '../../src/index.js';
 import { ScriptedClient, utf8, VERSION } from '../support/scripted-client.js';
 
@@ -45,7 +46,11 @@ const start = () => {
       rows: unpooledRows,
       traceparent: () => '',
       checkRoom: () => {},
-      sendTxn: (_key, request, _isWrite, { timeoutMs }) => txn(decodeTxnRequest(request), timeoutMs),
+      transactions: new Transactions(
+        (_key, request, _isWrite, { timeoutMs }) => txn(decodeTxnRequest(request), timeoutMs),
+        unpooledRows,
+        runtime.scope,
+      ),
       get,
       updateHost: () => ({ get, put: async () => found }),
       deleter: () => async () => ({ deleted: true }),

@@ -1,9 +1,12 @@
 import { Rng } from 'nori-testkit';
 import { expect, test } from 'vitest';
 import { binaryText, rangeTest } from '../../src/common/key-order.js';
-import { encodeCursor, rangeAfter } from '../../src/common/page-cursor.js';
+import { decodeCursor, encodeCursor, rangeFrom } from '../../src/common/page-cursor.js';
 import { unpooledRows } from '../../src/common/rows.js';
 import { scanRange } from '../../src/common/scan-pages.js';
+
+const cursorAfter = (range, key) => encodeCursor(range, { isBackward: false, key });
+const rangeAfter = (range, cursor) => rangeFrom(range, decodeCursor(range, cursor));
 
 const BYTES = [0, 97, 255];
 const KEYS = BYTES.flatMap((a) => [
@@ -23,7 +26,7 @@ test('any cursor selects exactly the keys of the range that follow it, and a dam
     const prefix = last.subarray(0, pick([0, 0, 1, 2]));
     const bounds = { [pick(['gt', 'gte', 'none'])]: pick(KEYS), [pick(['lt', 'lte', 'none'])]: pick(KEYS) };
     const range = scanRange({ prefix, reverse, ...bounds }, unpooledRows.toBytes);
-    const cursor = encodeCursor(range, last);
+    const cursor = cursorAfter(range, last);
     expect(encodeURIComponent(cursor)).toBe(cursor);
     const orders = { gt: [1], gte: [0, 1], lt: [-1], lte: [-1, 0], none: [-1, 0, 1] };
     const expected = KEYS.filter(
@@ -41,8 +44,8 @@ test('any cursor selects exactly the keys of the range that follow it, and a dam
 
 test('a cursor may be missing from a query string, but must not be another type or too long', () => {
   for (const cursor of [undefined, null, '', '\n']) expect(rangeAfter(ALL, cursor)).toBe(ALL);
-  expect(rangeAfter(ALL, encodeCursor(ALL, new Uint8Array(1024))).start).toHaveLength(1024);
-  for (const cursor of [0, {}, [encodeCursor(ALL, KEYS[0]!)], encodeCursor(ALL, new Uint8Array(1025))]) {
+  expect(rangeAfter(ALL, cursorAfter(ALL, new Uint8Array(1024))).start).toHaveLength(1024);
+  for (const cursor of [0, {}, [cursorAfter(ALL, KEYS[0]!)], cursorAfter(ALL, new Uint8Array(1025))]) {
     expect(() => rangeAfter(ALL, cursor)).toThrow(/The cursor is not/);
   }
 });

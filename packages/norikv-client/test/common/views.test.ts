@@ -5,6 +5,7 @@ import { decodeTxnRequest, type TxnFields } from 'norikv-protocol';
 import { describe, expect, test, vi } from 'vitest';
 import { BaseClient } from '../../src/common/base-client.js';
 import { unpooledRows } from '../../src/common/rows.js';
+import { Transactions } from '../../src/common/transactions.js';
 import { NoriError, type Transaction } from '../../src/index.js';
 import { deferred, ScriptedClient, utf8, VERSION } from '../support/scripted-client.js';
 
@@ -34,7 +35,11 @@ const start = () => {
       scope: runtime.scope,
       rows: unpooledRows,
       traceparent: () => '',
-      sendTxn: (key: Uint8Array, request: Uint8Array) => txn(decodeTxnRequest(request), key),
+      transactions: new Transactions(
+        (key: Uint8Array, request: Uint8Array) => txn(decodeTxnRequest(request), key),
+        unpooledRows,
+        runtime.scope,
+      ),
       get: async () => found,
       scanSource: () => ({ page, stop: () => {} }),
     },

@@ -1,11 +1,12 @@
 // norikv put KEY VALUE
 
 import { Command } from 'commander';
+import type { NoriError } from 'norikv-client';
 import { LIMITS } from 'norikv-protocol';
 import { formatVersion } from '../adapters/http/version-text.js';
 import { readBounded } from '../adapters/process/bounded-input.js';
 import { parseDurationMs, parseVersion, takeText } from './arguments.js';
-import { CommandFailure, usageFailure } from './failure.js';
+import { CommandFailure, EXIT, usageFailure } from './failure.js';
 import { keyCell, writeResult } from './output.js';
 import { sessionOptions, withClient } from './session.js';
 
@@ -48,7 +49,12 @@ export const putCommand = (): Command =>
           "stdin is empty, as after a failed command; nothing was written. For an empty value, give ''",
         );
       }
-      const { version } = await withClient(session, (client) => client.put(key, bytes, conditions));
+      const { version } = await withClient(session, (client) => client.put(key, bytes, conditions)).catch(
+        (error: NoriError) => {
+          // In other commands, this code stands for an existing file or user.
+          throw error.code === 'ALREADY_EXISTS' ? new CommandFailure(error.code, error.message, EXIT.rejected) : error;
+        },
+      );
       await writeResult(session.output, {
         json: { key, version },
         table: { KEY: keyCell(key), VERSION: formatVersion(version) },

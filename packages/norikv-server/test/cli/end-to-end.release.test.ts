@@ -64,15 +64,15 @@ describe('commands', () => {
     const { version } = JSON.parse((await run('put', 'cas', '1', '-o', 'json')).text);
     const current = `${version.term}.${version.index}`;
     expect(await run('put', 'cas', '2', '--if-absent')).toMatchObject({
-      code: 1,
+      code: 8,
       stderr: expect.stringMatching(/^norikv: ALREADY_EXISTS: /),
     });
     expect(await run('put', 'cas', '2', '--if-version', '1.999999')).toMatchObject({
-      code: 1,
+      code: 8,
       stderr: expect.stringMatching(/^norikv: VERSION_MISMATCH: /),
     });
     expect((await run('put', 'cas', '2', '--if-version', current)).code).toBe(0);
-    expect((await run('delete', 'cas', '--if-version', current)).code).toBe(1);
+    expect((await run('delete', 'cas', '--if-version', current)).code).toBe(8);
     expect((await run('get', 'cas', '--consistency', 'linearizable')).text).toBe('2\n');
   });
 

@@ -125,7 +125,7 @@ test('gets return the expiry that a touch sets and removes', async () => {
   expect(expiresAtMs).toBeGreaterThan(Date.now());
   expect(await post('/touch/t')).toMatchObject({ status: 400 });
   expect(await run('touch', 't')).toMatch(/^2 norikv: USAGE/);
-  expect(await run('touch', 't', '--persist', '--if-version', '9.9')).toMatch(/^1 norikv: VERSION_MISMATCH/);
+  expect(await run('touch', 't', '--persist', '--if-version', '9.9')).toMatch(/^8 norikv: VERSION_MISMATCH/);
   expect(await expiries()).toEqual([expiresAtMs, expiresAtMs, expiresAtMs]);
   expect(await post('/touch/t?persist=true')).toMatchObject({ status: 200 });
   expect(await expiries()).toEqual([undefined, undefined, undefined]);

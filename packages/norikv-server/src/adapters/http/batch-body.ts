@@ -14,6 +14,7 @@ import { bytesOf, decodeBody, fieldsOf, jsonName, parseStrictJson, shown } from 
 import { expiryOf, freshnessOf, nodeConditionOf } from './operation-parameters.js';
 import { allowedNames, choiceParameter } from './query.js';
 import { KEY_ROUTE } from './routes.js';
+import { versionJson } from './version-text.js';
 
 /** One operation of a batch. */
 export type BatchOperation =
@@ -37,9 +38,7 @@ const parameterText = (name: string, value: unknown): string => {
     );
   }
   if (isScalar(value)) return String(value);
-  // Accept a version in the form that responses use.
-  const { term, index } = (value ?? {}) as { readonly term?: unknown; readonly index?: unknown };
-  if (name === 'ifVersion' && isScalar(term) && isScalar(index)) return `${term}.${index}`;
+  if (name === 'ifVersion' && value !== null) return versionJson(value);
   throw invalid(`${name} is ${shown(value)}: must be a string, number or boolean`);
 };
 

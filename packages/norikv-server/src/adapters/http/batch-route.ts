@@ -88,10 +88,6 @@ export const runAtomicBatch = async (
   if (read >= 0)
     throw new NodeError('INVALID_ARGUMENT', `Operation ${read} is a get: an atomic batch may contain only writes`);
   const writes = batch as readonly SingleWrite[];
-  const keeping = writes.findIndex(({ keepTtl }) => keepTtl);
-  if (keeping >= 0) {
-    throw new NodeError('INVALID_ARGUMENT', `Operation ${keeping} has keepTtl, which an atomic batch lacks: use /txn`);
-  }
   const written = await operations.writeAtomically(writes, deadlineMs, signal);
   return writes.map(({ kind }, at) => ({ status: writtenStatus(written[at]!), ...writtenBody(kind, written[at]!) }));
 };

@@ -26,7 +26,7 @@ import {
   shown,
 } from './json-body.js';
 import { choiceParameter } from './query.js';
-import { parseVersion } from './version-text.js';
+import { parseVersion, versionJson } from './version-text.js';
 import { parseView } from './view-text.js';
 
 const KEY = ['key', 'keyBase64'] as const;
@@ -55,8 +55,7 @@ const int64Of = (fields: Fields, name: string): bigint | undefined => {
 
 /** A number is refused, because 2.10 and 2.1 are different versions. */
 const toVersion = (given: unknown): Version => {
-  const parts = isObject(given) ? knownFields(given, ['term', 'index']) : undefined;
-  const text = parts === undefined ? given : ['term', 'index'].map((name) => shown(parts.get(name) ?? null)).join('.');
+  const text = typeof given === 'object' ? versionJson(given) : given;
   const version = typeof text === 'string' ? parseVersion(text) : undefined;
   if (version !== undefined) return version;
   throw invalid(`version is ${shown(given)}: must be a string such as "2.1", or {"term":2,"index":1}`);

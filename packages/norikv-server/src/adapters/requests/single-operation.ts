@@ -1,13 +1,13 @@
 // Promise-based operations for the transports that handle one request at a time: unary RPCs and REST.
 
 import type { Clock } from 'nori-io';
-import { OPERATION_KIND, type OperationKind } from 'norikv-protocol';
+import { batchNeedsTxn, batchTxn, OPERATION_KIND, type OperationKind } from 'norikv-protocol';
 import type { Account } from '../../core/admission/account.js';
 import { AdmittedGet } from '../../core/admission/admitted-get.js';
 import { admitScan, admitTxn } from '../../core/admission/admitted-reads.js';
-import { keyProblem, operationProblem, viewFreshnessProblem } from '../../core/requests/validation.js';
+import { conditionFailed, keyProblem, operationProblem, viewFreshnessProblem } from '../../core/requests/validation.js';
 import type { Holder } from '../../domain/holders.js';
-import { isLongPoll, type Txn, type TxnCheck, type TxnResult } from '../../domain/kv/txn.js';
+import { isLongPoll, type Txn, type TxnResult } from '../../domain/kv/txn.js';
 import type { TxnMessage } from '../../domain/kv/txn-message.js';
 import type { Version } from '../../domain/kv/version.js';
 import type { ViewKind } from '../../domain/kv/view.js';
@@ -61,7 +61,7 @@ export interface SingleWrite {
   readonly key: Uint8Array;
   readonly value?: Uint8Array;
   readonly ttlMs?: number;
-  /** For a put outside an atomic batch: keeps the key's expiry. */
+  /** For a put: keeps the key's expiry. */
   readonly keepTtl?: boolean;
   readonly ifAbsent?: boolean;
   readonly ifVersion?: Version | undefined;
@@ -181,7 +181,7 @@ export class SingleOperations {
    * @throws NodeError
    */
   write(write: SingleWrite, deadlineMs: number, disconnect: DisconnectSignal): Promise<Written> {
-    if (write.keepTtl) return this.#putKeepingTtl(write, deadlineMs, disconnect);
+    if (write.keepTtl) return this.#writeAsTxn([write], deadlineMs, disconnect).then(([written]) => written!);
     const { identity } = write;
     return this.#writing(write, (sink, trace) =>
       this.#start({ operations: [toOperation(write, 0)], identity, deadlineMs, sink, trace }, disconnect),
@@ -189,7 +189,7 @@ export class SingleOperations {
   }
 
   /**
-   * Applies writes atomically. Their keys must belong to one shard.
+   * Applies all writes or none.
    * @param disconnect as for {@link write}
    * @throws NodeError
    */
@@ -198,6 +198,7 @@ export class SingleOperations {
     deadlineMs: number,
     disconnect: DisconnectSignal,
   ): Promise<Written[]> {
+    if (batchNeedsTxn(writes)) return this.#writeAsTxn(writes, deadlineMs, disconnect);
     const sinks: ResultSink[] = [];
     let trace: Trace | undefined;
     const begin = (sink: ResultSink, own: Trace | undefined): void => {
@@ -291,21 +292,27 @@ export class SingleOperations {
     return this.closeView(view, this.deadline(ABANDON_TIMEOUT_MS)).catch(() => {});
   }
 
-  /** Runs the put as a transaction with one write, and gives it the result and errors of a put. */
-  async #putKeepingTtl(write: SingleWrite, deadlineMs: number, disconnect: DisconnectSignal): Promise<Written> {
-    const operation = toOperation(write, 0);
-    const problem = operationProblem(operation);
-    if (problem !== undefined) throw problem;
-    const { key, value, ifAbsent, ifVersion } = operation;
-    const checks: TxnCheck[] = ifAbsent ? [{ kind: 'absent', key }] : [];
-    if (ifVersion !== undefined) checks.push({ kind: 'version', key, version: ifVersion });
-    const txn: Txn = { checks, reads: [], writes: [{ kind: 'put', key, value, ttlMs: 0, keepTtl: true }] };
-    const result = await this.txn(txn, write.identity, deadlineMs, disconnect);
-    if (result.ok) return { version: result.writes[0]!.version, existed: true };
-    const { current } = result;
-    if (ifAbsent) throw new NodeError('ALREADY_EXISTS', 'The key exists.', { current });
-    const state = current === undefined ? 'does not exist' : 'has a different version';
-    throw new NodeError('VERSION_MISMATCH', `The key ${state}.`, { current });
+  /** Runs puts and deletes as one transaction, and gives them the results and errors of an atomic batch. */
+  async #writeAsTxn(
+    writes: readonly SingleWrite[],
+    deadlineMs: number,
+    disconnect: DisconnectSignal,
+  ): Promise<Written[]> {
+    const batch = batchTxn(
+      writes.map((write, at) => {
+        const operation = toOperation(write, at);
+        const problem = operationProblem(operation);
+        if (problem !== undefined) throw problem;
+        const { key, value, ttlMs, ifAbsent, ifVersion } = operation;
+        if (write.kind === 'delete') return { kind: 'delete', key, ifAbsent, ifVersion };
+        return { kind: 'put', key, value, ttlMs, keepTtl: write.keepTtl === true, ifAbsent, ifVersion };
+      }),
+    );
+    if (batch.problem !== undefined) throw new NodeError('INVALID_ARGUMENT', `${batch.problem}.`);
+    const result = await this.txn(batch.txn, writes[0]!.identity, deadlineMs, disconnect);
+    if (result.ok) return batch.resultsOf(result).map(({ version, deleted = true }) => ({ version, existed: deleted }));
+    const at = batch.checked[result.index]!;
+    throw conditionFailed(writes[at]!.ifAbsent === true, result.current, at, writes.length);
   }
 
   #writing({ kind, key }: SingleWrite, start: (sink: ResultSink, trace: Trace | undefined) => void): Promise<Written> {

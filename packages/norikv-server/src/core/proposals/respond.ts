@@ -3,6 +3,7 @@
 import type { Outcome } from '../../domain/dedup/outcome.js';
 import { NodeError } from '../../domain/node-error.js';
 import type { Refusals } from '../admission/refusals.js';
+import { conditionFailed } from '../requests/validation.js';
 import type { ApplyResult } from '../state-machine/group-state-machine.js';
 import type { OutcomeGuard } from './outcome-guard.js';
 import { isInternal, isWrite, type Proposal, type WriteProposal } from './proposal.js';
@@ -47,16 +48,8 @@ const respondToWrite = (request: WriteProposal, result: Outcome): void => {
     return;
   }
   const current = result.index === 0 ? undefined : { term: result.term, index: result.index };
-  const at = operations.length === 1 ? '' : ` (operation ${result.failedOperation} of the batch; nothing was written)`;
-  const error =
-    result.status === 'already_exists'
-      ? new NodeError('ALREADY_EXISTS', `The key exists${at}.`, { current })
-      : new NodeError(
-          'VERSION_MISMATCH',
-          `The key ${current === undefined ? 'does not exist' : 'has a different version'}${at}.`,
-          { current },
-        );
-  failRequest(request, error);
+  const exists = result.status === 'already_exists';
+  failRequest(request, conditionFailed(exists, current, result.failedOperation, operations.length));
 };
 
 const outcomeUnknown = () =>

@@ -7,6 +7,19 @@ import type { ReadConsistency, ReadFreshness } from '../../ports/kv.js';
 
 export const invalid = (message: string): NodeError => new NodeError('INVALID_ARGUMENT', message);
 
+/** The error for the condition of operation `at` of `count`. The SDKs find its key by that position. */
+export const conditionFailed = (
+  ifAbsent: boolean,
+  current: Version | undefined,
+  at: number,
+  count: number,
+): NodeError => {
+  const where = count === 1 ? '' : ` (operation ${at} of the batch; nothing was written)`;
+  if (ifAbsent) return new NodeError('ALREADY_EXISTS', `The key exists${where}.`, { current });
+  const state = current === undefined ? 'does not exist' : 'has a different version';
+  return new NodeError('VERSION_MISMATCH', `The key ${state}${where}.`, { current });
+};
+
 export const crossShard = (): NodeError =>
   new NodeError(
     'CROSS_SHARD',

@@ -442,8 +442,7 @@ public final class NoriClient implements AutoCloseable {
   }
 
   /**
-   * Applies all writes or none. The keys must share a shard: use a common hash tag, as in <code>{user:42}:name</code>
-   * and <code>{user:42}:mail</code>.
+   * Applies all writes or none. With several hash tags or {@link Put#keepTtl}, it has the limits of a {@link #txn}.
    *
    * @param writes puts and deletes; conditions are evaluated against the state before the batch
    * @return the result of each write

@@ -34,7 +34,7 @@ public final class NoriException extends RuntimeException {
     VERSION_MISMATCH,
     /** The {@code ifAbsent} condition failed. The write was not applied. */
     ALREADY_EXISTS,
-    /** An atomic batch spans shards. Use a transaction, a common hash tag, or {@link NoriClient#writeAll}. */
+    /** A code of the protocol that no call fails with. */
     CROSS_SHARD,
     /** No leader was found before the deadline. Retry later. */
     NOT_LEADER,
@@ -97,6 +97,9 @@ public final class NoriException extends RuntimeException {
   private long expiresAtMs;
   private @Nullable ByteString lastKey;
 
+  /** The key of a failed condition or increment. */
+  private @Nullable ByteString failedKey;
+
   /** The retry delay that the node requested, or 0. */
   final int retryAfterMs;
 
@@ -142,7 +145,13 @@ public final class NoriException extends RuntimeException {
     TxnFailure failure = result.failure().orElseThrow();
     var error = new NoriException(code, message, failure.current().orElse(null), 0, null);
     error.expiresAtMs = failure.expiresAtMs;
-    return error;
+    return error.at(Bytes.of(failure.keyBytes()));
+  }
+
+  /** Sets the key of a new error. */
+  NoriException at(ByteString key) {
+    failedKey = key;
+    return this;
   }
 
   /** A channel could not be created, for example because the application mixes versions of gRPC. */
@@ -211,6 +220,16 @@ public final class NoriException extends RuntimeException {
     return code;
   }
 
+  /** {@return the key of a failed condition or increment} For one that is not UTF-8, use {@link #keyBytes}. */
+  public Optional<String> key() {
+    return Optional.ofNullable(failedKey).map(Bytes::text);
+  }
+
+  /** {@return the bytes of {@link #key}} */
+  public Optional<byte[]> keyBytes() {
+    return Optional.ofNullable(failedKey).map(ByteString::toByteArray);
+  }
+
   /** {@return the key's current version, if a condition failed and the key exists} */
   public Optional<Version> current() {
     return Optional.ofNullable(current);
@@ -269,7 +288,9 @@ public final class NoriException extends RuntimeException {
 
   /** Returns a copy with another code and message. */
   NoriException as(Code other, String message) {
-    return new NoriException(other, message, current, retryAfterMs, getCause());
+    var copy = new NoriException(other, message, current, retryAfterMs, getCause());
+    copy.failedKey = failedKey;
+    return copy;
   }
 
   /** Returns the error for a write that may have been applied before this failure. */
@@ -278,7 +299,6 @@ public final class NoriException extends RuntimeException {
         "The write may or may not have been applied; read the key before you retry. " + code + ": " + getMessage());
   }
 
-  /** {@return class, code and message} */
   /**
    * Appends the key of the failed request to the message. A node names no key, because its logs must not contain any.
    * It gives the position of the write that has failed.
@@ -291,14 +311,19 @@ public final class NoriException extends RuntimeException {
     Matcher failed = FAILED_WRITE.matcher(getMessage());
     int at = failed.find() ? Integer.parseInt(failed.group(1)) : keys.size();
     List<ByteString> named = at < keys.size() ? List.of(keys.get(at)) : keys;
+    if (failedKey != null) named = List.of(failedKey);
     List<String> texts = named.stream().limit(KEYS_NAMED_MAX).distinct().map(Bytes::quote).toList();
     String message = getMessage().endsWith(".") ? getMessage() : getMessage() + ".";
     var copy = as(code, message + (texts.size() > 1 ? " Keys: " : " Key: ") + String.join(", ", texts)
         + (named.size() > KEYS_NAMED_MAX ? ", ..." : ""));
     copy.expiresAtMs = expiresAtMs;
-    return copy;
+    return switch (code) {
+      case VERSION_MISMATCH, ALREADY_EXISTS, OUT_OF_RANGE, NOT_A_NUMBER -> copy.at(named.get(0));
+      default -> copy;
+    };
   }
 
+  /** {@return class, code and message} */
   @Override
   public String toString() {
     return getClass().getName() + ": " + code + ": " + getMessage();

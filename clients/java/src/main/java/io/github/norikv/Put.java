@@ -86,8 +86,7 @@ public final class Put implements Write {
   }
 
   /**
-   * Keeps the key's expiry instead of removing it. An absent key gets none. It excludes {@link #ttl}, and is not
-   * allowed in a batch: use a {@link Txn}.
+   * Keeps the key's expiry instead of removing it. An absent key gets none. It excludes {@link #ttl}.
    *
    * @return a copy that keeps the expiry
    */

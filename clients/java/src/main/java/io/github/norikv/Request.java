@@ -44,23 +44,19 @@ record Request<R>(@Nullable ByteString key, Consistency consistency, @Nullable S
   }
 
   static Request<Version> put(Put put) {
-    if (needsTxn(put)) return TxnCodec.put(put, version -> version);
+    if (put.keepsTtl) return write(put).map(WriteResult::version);
     return writing(List.of(put), rows -> rows[0].version);
   }
 
   static Request<WriteResult> write(Write write) {
-    if (write instanceof Put put && needsTxn(put)) return TxnCodec.put(put, version -> new WriteResult(version, false));
+    if (write instanceof Put put && put.keepsTtl) return batch(List.of(put)).map(results -> results.get(0));
     return writing(List.of(write), rows -> resultOf(write, rows[0]));
   }
 
   static Request<List<WriteResult>> batch(List<? extends Write> writes) {
+    if (BatchTxn.isNeeded(writes)) return BatchTxn.request(writes);
     return writing(writes,
         rows -> IntStream.range(0, rows.length).mapToObj(i -> resultOf(writes.get(i), rows[i])).toList());
-  }
-
-  /** A put with both conditions stays a put, which {@link #check} rejects. */
-  private static boolean needsTxn(Put put) {
-    return put.keepsTtl && !put.hasBothConditions();
   }
 
   private static <R> Request<R> writing(List<? extends Write> writes, Function<Row[], R> result) {
@@ -173,7 +169,6 @@ record Request<R>(@Nullable ByteString key, Consistency consistency, @Nullable S
         if (put.hasBothConditions()) {
           throw NoriException.invalid("A put cannot have both ifAbsent and ifVersion; remove one of them");
         }
-        if (put.keepsTtl) throw NoriException.invalid("A put in a batch cannot have keepTtl; use txn instead");
       } else if (write instanceof Delete delete) {
         checkKey(delete.request.getKey());
         checkVersion(delete.request.getIfVersion());

@@ -6,6 +6,8 @@ import com.google.protobuf.InvalidProtocolBufferException;
 import io.github.norikv.v1.ScanRequest;
 import io.github.norikv.v1.ScanResponse;
 import java.lang.ref.Reference;
+import java.util.ArrayList;
+import java.util.Collections;
 import java.util.Iterator;
 import java.util.List;
 import java.util.NoSuchElementException;
@@ -148,6 +150,18 @@ public final class Scan implements Iterable<Entry> {
   }
 
   /**
+   * Sets the prefix and bounds of a {@link KeyFormat#range}.
+   *
+   * @param keys the range
+   * @return the modified scan
+   */
+  public Scan range(KeyRange keys) {
+    Scan scan = keys.prefix.isEmpty() ? this : prefix(keys.prefix);
+    if (keys.start != null) scan = scan.from(keys.start);
+    return keys.end == null ? scan : scan.before(keys.end);
+  }
+
+  /**
    * Limits the number of entries.
    *
    * @param entries the maximum; 0 returns no entries
@@ -233,21 +247,32 @@ public final class Scan implements Iterable<Entry> {
    * come from an untrusted caller, because it cannot leave the prefix and bounds of this scan. It reads at one
    * instant only with {@link #snapshot()}.
    *
-   * @param cursor the cursor of the previous page; null or empty for the first page
-   * @return the entries, and the cursor of the next page
+   * @param cursor the {@code cursor} or {@code previous} of another page; null or empty for the first page
+   * @return the entries, and the cursors of the next and previous pages
    */
   public ScanPage page(@Nullable String cursor) {
     long size = limit == Long.MAX_VALUE ? PAGE_LIMIT_DEFAULT : limit;
     if (size < 1 || size > PAGE_KEYS) {
       throw NoriException.invalid("The limit of a page is " + size + "; it must be from 1 to " + PAGE_KEYS);
     }
+    PageCursor from = PageCursor.decode(request, cursor);
     // One more entry shows whether this page is the last.
-    ScanRequest range = PageCursor.rangeAfter(request, cursor).build();
-    Scan rest = new Scan(sources, traceparent, range, size + 1, Boolean.TRUE.equals(inSnapshot));
-    List<Entry> found = rest.new Pages(request).stream().toList();
-    if (found.size() <= size) return new ScanPage(found, Optional.empty());
-    String next = PageCursor.encode(request, found.get((int) size - 1).keyBytes());
-    return new ScanPage(found.subList(0, (int) size), Optional.of(next));
+    Scan rest = new Scan(sources, traceparent, from.range(request).build(), size + 1, Boolean.TRUE.equals(inSnapshot));
+    var found = new ArrayList<>(rest.new Pages(request).stream().toList());
+    Optional<String> onward = Optional.empty();
+    if (found.size() > size) {
+      found.remove((int) size);
+      onward = cursorAt(from.isBackward(), Bytes.of(found.get((int) size - 1).keyBytes()));
+    }
+    ByteString first = found.isEmpty() ? ByteString.EMPTY : Bytes.of(found.get(0).keyBytes());
+    Optional<String> back = from.key().isEmpty() ? Optional.empty() : cursorAt(!from.isBackward(), first);
+    if (!from.isBackward()) return new ScanPage(List.copyOf(found), onward, back);
+    Collections.reverse(found);
+    return new ScanPage(List.copyOf(found), back, onward);
+  }
+
+  private Optional<String> cursorAt(boolean isBackward, ByteString key) {
+    return Optional.of(new PageCursor(isBackward, key).encode(request));
   }
 
   /**

@@ -101,21 +101,6 @@ final class TxnCodec {
     return request(TxnRequest.newBuilder().setLock(wait), txn, result -> result);
   }
 
-  /** A put that keeps the expiry, with its condition as a check. */
-  static <R> Request<R> put(Put put, Function<Version, R> convert) {
-    var request = put.request;
-    Txn txn = Txn.create().write(put.unconditional());
-    if (request.getIfAbsent()) txn = txn.check(Check.absent(request.getKey()));
-    if (request.hasIfVersion()) txn = txn.check(Check.version(request.getKey(), Version.of(request.getIfVersion())));
-    return request(txn, result -> {
-      if (result.isCommitted()) return convert.apply(result.writes().get(0).version());
-      if (request.getIfAbsent()) throw NoriException.rejected(Code.ALREADY_EXISTS, "The key exists.", result);
-      boolean exists = result.failure().flatMap(TxnFailure::current).isPresent();
-      throw NoriException.rejected(Code.VERSION_MISMATCH,
-          exists ? "The key has a different version." : "The key does not exist.", result);
-    });
-  }
-
   static <R> Request<R> increment(Increment increment, Function<TxnWriteResult, R> convert) {
     return request(Txn.create().write(increment), result -> {
       if (result.isCommitted()) return convert.apply(result.writes().get(0));

@@ -60,7 +60,7 @@ final class WriteBuffer {
     if (check.getKind() == (isDeleted ? TxnCheck.Kind.KIND_ABSENT : TxnCheck.Kind.KIND_PRESENT)) return;
     rejection = new NoriException(
         check.getKind() == TxnCheck.Kind.KIND_ABSENT ? Code.ALREADY_EXISTS : Code.VERSION_MISMATCH,
-        "The check of key " + Bytes.quote(key) + " failed after the transaction's own write", null);
+        "The check of key " + Bytes.quote(key) + " failed after the transaction's own write", null).at(key);
   }
 
   void add(TxnWrite write) {
@@ -94,12 +94,14 @@ final class WriteBuffer {
     String text = stored == null ? "0" : stored.toStringUtf8();
     String key = Bytes.quote(increment.getKey());
     if (!COUNTER.matcher(text).matches() || new BigInteger(text).bitLength() >= Long.SIZE) {
-      throw new NoriException(Code.NOT_A_NUMBER, "The incremented key " + key + " is not a 64-bit integer", null);
+      throw new NoriException(Code.NOT_A_NUMBER, "The incremented key " + key + " is not a 64-bit integer", null)
+          .at(increment.getKey());
     }
     BigInteger sum = new BigInteger(text).add(BigInteger.valueOf(increment.getBy()));
     if (sum.bitLength() >= Long.SIZE || increment.hasMin() && sum.longValue() < increment.getMin()
         || increment.hasMax() && sum.longValue() > increment.getMax()) {
-      throw new NoriException(Code.OUT_OF_RANGE, "The increment of key " + key + " would leave its bounds", null);
+      throw new NoriException(Code.OUT_OF_RANGE, "The increment of key " + key + " would leave its bounds", null)
+          .at(increment.getKey());
     }
     return ByteString.copyFromUtf8(sum.toString());
   }

@@ -1,8 +1,8 @@
-// The keys of examples/sorted-keys sort, select and parse like the values in them.
+// The keys of a format sort, select and parse like the values in them.
 import fc from 'fast-check';
 import { hashTagOf } from 'norikv-protocol';
 import { describe, expect, test } from 'vitest';
-import { date, float, integer, keyFormat, tag, text } from '../../examples/sorted-keys/keys.mjs';
+import { date, float, integer, keyFormat, tag, text } from '../src/keys.js';
 
 const compareBytes = (a, b) => Buffer.compare(Buffer.from(a), Buffer.from(b));
 /** UTF-8 has the order of code points, unlike JavaScript's own comparison of strings. */
@@ -68,6 +68,8 @@ test('text beyond ASCII keeps its size, and zero has one key', () => {
 test.each([
   ['an undefined tenant', () => keyFormat('app', tag, text).range([undefined])],
   ['a tenant outside an array', () => keyFormat('app', tag, text).range('a')],
+  ['an unknown bound', () => keyFormat('app', integer).range([], { lt: 1 })],
+  ['a date in place of the bounds', () => keyFormat('app', date).range([], new Date())],
   ['an empty tag', () => tag.encode('')],
   ['half of a surrogate pair', () => text.encode('😀'.slice(0, 1))],
   ['a number in a string', () => integer.encode('7')],
@@ -78,4 +80,4 @@ test.each([
   ['a missing part', () => keyFormat('app', text, integer).key('a')],
   ['a name with a separator', () => keyFormat('app:user', text)],
   ['a key of another format', () => keyFormat('app', integer).parse('app:7')],
-])('refuses %s', (_, call) => expect(call).toThrow(TypeError));
+])('refuses %s', (_, call) => expect(call).toThrow(expect.objectContaining({ code: 'INVALID_ARGUMENT' })));

@@ -1,0 +1,203 @@
+package norikv
+
+import (
+	"fmt"
+	"math"
+	"net/url"
+	"reflect"
+	"regexp"
+	"strconv"
+	"strings"
+	"time"
+	"unicode/utf8"
+)
+
+// KeyPart is a type of value in a [KeyFormat]. docs/keys.md specifies the bytes for all SDKs.
+type KeyPart int
+
+const (
+	// KeyText is any string of valid UTF-8, in the order of its code points.
+	KeyText KeyPart = iota
+	// KeyTag is a string that is also the key's hash tag. Use it once, before the parts that you scan by.
+	KeyTag
+	// KeyInteger is an integer within ±(2^53 − 1). It is parsed as an int64.
+	KeyInteger
+	// KeyFloat is any float but NaN. It is not readable in the key, and is parsed as a float64.
+	KeyFloat
+	// KeyDate is a [time.Time] in the years 0 to 9999, rounded down to milliseconds.
+	KeyDate
+)
+
+const (
+	keyDateLayout = "2006-01-02T15:04:05.000Z"
+	tenTo16       = int64(1e16)
+	signBit       = uint64(1) << 63
+)
+
+var (
+	keyPartPatterns = []string{`[^!]*!`, `\{[^}]+\}`, `-?\d{16}`, `[0-9a-f]{16}`, `.{24}`}
+	keyPartTypes    = []string{
+		"a string of valid UTF-8", "a string of valid UTF-8 that is not empty", "an integer within ±(2^53 - 1)",
+		"a float but not NaN", "a time.Time in the years 0 to 9999",
+	}
+	keyName        = regexp.MustCompile(`^[\w-]+$`)
+	belowAmpersand = regexp.MustCompile(`[\x00-%]`)
+	braceOrBar     = regexp.MustCompile(`[{|]`)
+	tagEscapes     = regexp.MustCompile(`[%{}]`)
+)
+
+func escapeEach(characters *regexp.Regexp, text, lead string) string {
+	return characters.ReplaceAllStringFunc(text, func(found string) string { return fmt.Sprintf("%s%%%02X", lead, found[0]) })
+}
+
+func (p KeyPart) encode(value any) (string, error) {
+	v := reflect.ValueOf(value)
+	isText := v.Kind() == reflect.String && utf8.ValidString(v.String())
+	instant, isTime := value.(time.Time)
+	if v.CanUint() && v.Uint() <= math.MaxInt64 {
+		v = reflect.ValueOf(int64(v.Uint()))
+	}
+	if p == KeyFloat && v.CanInt() {
+		v = reflect.ValueOf(float64(v.Int()))
+	}
+	switch {
+	case p == KeyText && isText:
+		return escapeEach(braceOrBar, escapeEach(belowAmpersand, v.String(), ""), "|") + "!", nil
+	case p == KeyTag && isText && v.Len() > 0:
+		return "{" + escapeEach(tagEscapes, v.String(), "") + "}", nil
+	case p == KeyInteger && v.CanInt() && v.Int() >= 0 && v.Int() < 1<<53:
+		return fmt.Sprintf("%016d", v.Int()), nil
+	case p == KeyInteger && v.CanInt() && v.Int() < 0 && v.Int() > -1<<53:
+		return fmt.Sprintf("-%016d", tenTo16+v.Int()), nil
+	case p == KeyFloat && v.CanFloat() && v.Float() >= 0:
+		return fmt.Sprintf("%016x", math.Float64bits(v.Float())|signBit), nil
+	case p == KeyFloat && v.CanFloat() && v.Float() < 0:
+		return fmt.Sprintf("%016x", ^math.Float64bits(v.Float())), nil
+	case p == KeyDate && isTime && instant.UTC().Year() >= 0 && instant.UTC().Year() <= 9999:
+		return instant.UTC().Format(keyDateLayout), nil
+	}
+	return "", invalid("A key part must be %s, but is the %T %.100q", keyPartTypes[p], value, fmt.Sprint(value))
+}
+
+func (p KeyPart) decode(encoded string) (any, error) {
+	switch p {
+	case KeyText:
+		return url.PathUnescape(strings.ReplaceAll(encoded[:len(encoded)-1], "|", ""))
+	case KeyTag:
+		return url.PathUnescape(encoded[1 : len(encoded)-1])
+	case KeyInteger:
+		digits, isNegative := strings.CutPrefix(encoded, "-")
+		value, err := strconv.ParseInt(digits, 10, 64)
+		if isNegative {
+			value -= tenTo16
+		}
+		return value, err
+	case KeyFloat:
+		bits, err := strconv.ParseUint(encoded, 16, 64)
+		if bits < signBit {
+			return math.Float64frombits(^bits), err
+		}
+		return math.Float64frombits(bits ^ signBit), err
+	}
+	return time.Parse(keyDateLayout, encoded)
+}
+
+// KeyFormat builds readable keys that sort like the values in them: by their first part, then by their second, and so
+// on. A wrong type or number of values is an [ErrInvalidArgument].
+type KeyFormat struct {
+	layout  []any
+	parts   []KeyPart
+	pattern *regexp.Regexp
+}
+
+// NewKeyFormat defines one kind of key from fixed names and types of parts:
+//
+//	var orders = norikv.NewKeyFormat("shop", norikv.KeyTag, "order", norikv.KeyDate, norikv.KeyInteger)
+//
+// It panics unless each element is a [KeyPart], or a string of ASCII letters, digits, _ and -.
+func NewKeyFormat(layout ...any) KeyFormat {
+	f, patterns := KeyFormat{layout: layout}, make([]string, len(layout))
+	for i, each := range layout {
+		if part, isPart := each.(KeyPart); isPart {
+			f.parts, patterns[i] = append(f.parts, part), "("+keyPartPatterns[part]+")"
+		} else if patterns[i], _ = each.(string); !keyName.MatchString(patterns[i]) {
+			panic(invalid("A key part must be a type or a word, but is %#v", each))
+		}
+	}
+	f.pattern = regexp.MustCompile("^" + strings.Join(patterns, ":") + "$")
+	return f
+}
+
+// Key returns the key of these values.
+func (f KeyFormat) Key(values ...any) (string, error) {
+	if len(values) != len(f.parts) {
+		return "", invalid("The key has %d parts, not %d", len(f.parts), len(values))
+	}
+	prefix, err := f.prefixOf(values)
+	return strings.TrimSuffix(prefix, ":"), err
+}
+
+// KeyBounds limits the part that follows those of a range. A nil field is no limit.
+type KeyBounds struct {
+	// From is the lowest value, and To the highest.
+	From, To any
+	// Before is the value above the highest. It excludes To.
+	Before any
+}
+
+// Range selects the keys that begin with values, and whose next part is within the bounds.
+func (f KeyFormat) Range(bounds KeyBounds, values ...any) (Range, error) {
+	if len(values) >= len(f.parts) {
+		return Range{}, invalid("A range takes fewer than %d parts", len(f.parts))
+	}
+	if bounds.To != nil && bounds.Before != nil {
+		return Range{}, invalid("To and Before are mutually exclusive")
+	}
+	prefix, err := f.prefixOf(values)
+	at := func(value any, suffix string) (encoded string) {
+		if value == nil || err != nil {
+			return ""
+		}
+		encoded, err = f.parts[len(values)].encode(value)
+		return prefix + encoded + suffix
+	}
+	// A semicolon follows the colon, so To includes the keys that continue after it.
+	keys := Range{Prefix: prefix, Start: at(bounds.From, ""), End: at(bounds.To, ";") + at(bounds.Before, "")}
+	if keys.All = prefix == ""; err != nil {
+		return Range{}, err
+	}
+	return keys, nil
+}
+
+// Parse returns the values of a key. It refuses a key of another format.
+func (f KeyFormat) Parse(key string) ([]any, error) {
+	if match := f.pattern.FindStringSubmatch(key); match != nil {
+		values := make([]any, len(f.parts))
+		for i, part := range f.parts {
+			// A value that cannot be decoded yields another key below.
+			values[i], _ = part.decode(match[i+1])
+		}
+		if again, err := f.Key(values...); err == nil && again == key {
+			return values, nil
+		}
+	}
+	return nil, invalid("The key %s has another format", quoted(key))
+}
+
+// prefixOf returns the key up to the first part that has no value, with its separator.
+func (f KeyFormat) prefixOf(values []any) (prefix string, err error) {
+	for _, each := range f.layout {
+		encoded, _ := each.(string)
+		if part, isPart := each.(KeyPart); isPart {
+			if len(values) == 0 {
+				break
+			}
+			if encoded, err = part.encode(values[0]); err != nil {
+				return "", err
+			}
+			values = values[1:]
+		}
+		prefix += encoded + ":"
+	}
+	return prefix, nil
+}

@@ -1,0 +1,65 @@
+// An atomic batch of a frame has one shard and no `keepTtl`. Any other runs as a transaction, with the same results.
+import { hashTagOf } from './key-hash.js';
+import { LIMITS } from './limits.js';
+import type { TxnCheckFields, TxnFields, TxnWriteFields } from './txn-request.js';
+import type { TxnResultFields } from './txn-response.js';
+
+type Version = Extract<TxnCheckFields, { kind: 'version' }>['version'];
+
+/** A put or delete with its condition. */
+export type BatchWrite = Extract<TxnWriteFields, { kind: 'put' | 'delete' }> & {
+  readonly ifAbsent: boolean;
+  readonly ifVersion: Version | undefined;
+};
+
+/** The transaction for a batch. */
+export interface BatchTxn {
+  readonly txn: Pick<TxnFields, 'checks' | 'reads' | 'writes'>;
+  /** Why the transaction is too large, if it is. */
+  readonly problem: string | undefined;
+  /** For each check, the position of its write in the batch. */
+  readonly checked: readonly number[];
+  /** One result for each write of the batch. Only that of a delete has `deleted`. */
+  resultsOf(committed: Extract<TxnResultFields, { ok: true }>): { version: Version; deleted?: boolean }[];
+}
+
+const idOf = (key: Uint8Array): string => Reflect.apply(String.fromCharCode, undefined, key);
+
+/** Whether an atomic batch must run as a transaction. */
+export const batchNeedsTxn = (writes: readonly { readonly key: Uint8Array; readonly keepTtl?: boolean }[]): boolean => {
+  const first = writes[0] && hashTagOf(writes[0].key);
+  return writes.some(({ key, keepTtl }) => {
+    const tag = hashTagOf(key);
+    return keepTtl || tag.length !== first!.length || tag.some((byte, at) => byte !== first![at]);
+  });
+};
+
+/** As in any batch, the last write of a key counts, and conditions and `deleted` refer to the state before. */
+export const batchTxn = (batch: readonly BatchWrite[]): BatchTxn => {
+  const checks: TxnCheckFields[] = [];
+  const checked: number[] = [];
+  const last = new Map<string, TxnWriteFields>();
+  for (const [at, { ifAbsent, ifVersion, ...write }] of batch.entries()) {
+    const { key } = write;
+    last.set(idOf(key), write);
+    if (!ifAbsent && ifVersion === undefined) continue;
+    checks.push(ifVersion ? { kind: 'version', key, version: ifVersion } : { kind: 'absent', key });
+    checked.push(at);
+  }
+  // Only a read shows whether a delete that a put replaces would have found its key.
+  const replaced = batch.filter(({ kind, key }) => kind === 'delete' && last.get(idOf(key))!.kind === 'put');
+  const count = checks.length + replaced.length + last.size;
+  const limit = `the limit with several hash tags or keepTtl is ${LIMITS.txnOperationsMax}`;
+  return {
+    txn: { checks, reads: replaced.map(({ key }) => key), writes: [...last.values()] },
+    problem: count > LIMITS.txnOperationsMax ? `The batch has ${count} writes and conditions; ${limit}` : undefined,
+    checked,
+    resultsOf({ reads, writes }) {
+      const results = new Map([...last.keys()].map((id, at) => [id, writes[at]!]));
+      return batch.map((write) => {
+        const { version, deleted } = results.get(idOf(write.key))!;
+        return write.kind === 'put' ? { version } : { version, deleted: deleted || !!reads[replaced.indexOf(write)] };
+      });
+    },
+  };
+};

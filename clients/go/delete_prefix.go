@@ -27,7 +27,20 @@ func (c *Client) DeletePrefix(ctx context.Context, prefix string, options ...Del
 	if prefix == "" && !slices.Contains(options, AllowEmptyPrefix()) {
 		return 0, invalid("The prefix is empty; to delete all keys, pass norikv.AllowEmptyPrefix()")
 	}
-	s, err := newScan(Range{Prefix: prefix, All: prefix == ""}, nil)
+	return c.deleteKeys(ctx, "DeletePrefix", Range{Prefix: prefix, All: prefix == ""})
+}
+
+// DeleteRange is like [Client.DeletePrefix], for the keys that a scan of the range would yield. The range needs a
+// bound, so that one that is empty by mistake does not delete the whole prefix. It takes no Limit or Reverse.
+func (c *Client) DeleteRange(ctx context.Context, keys Range) (int64, error) {
+	if keys.Start+keys.After+keys.End == "" || keys.Limit != 0 || keys.Reverse {
+		return 0, invalid("DeleteRange needs a bound, and takes no Limit or Reverse. For a whole prefix, use DeletePrefix")
+	}
+	return c.deleteKeys(ctx, "DeleteRange", keys)
+}
+
+func (c *Client) deleteKeys(ctx context.Context, method string, keys Range) (int64, error) {
+	s, err := newScan(keys, nil)
 	if err != nil {
 		return 0, err
 	}
@@ -44,7 +57,7 @@ func (c *Client) DeletePrefix(ctx context.Context, prefix string, options ...Del
 		err = failure
 	}
 	if err != nil {
-		return deleted, afterDeleting(deleted, err)
+		return deleted, afterDeleting(method, deleted, err)
 	}
 	return deleted, nil
 }
@@ -70,7 +83,7 @@ func (c *Client) deleteEach(ctx context.Context, entries []*norikvpb.ScanEntry) 
 }
 
 // afterDeleting adds the count to the message, for callers that only log the error.
-func afterDeleting(deleted int64, err error) error {
+func afterDeleting(method string, deleted int64, err error) error {
 	failure, ok := errors.AsType[*Error](err)
 	if !ok {
 		return err
@@ -79,7 +92,7 @@ func afterDeleting(deleted int64, err error) error {
 	if failure.Code == ErrOutcomeUnknown {
 		bound = "at least "
 	}
-	copied.Message = fmt.Sprintf("DeletePrefix stopped after deleting %s%d of the keys: %s",
-		bound, deleted, failure.Message)
+	copied.Message = fmt.Sprintf("%s stopped after deleting %s%d of the keys: %s",
+		method, bound, deleted, failure.Message)
 	return &copied
 }

@@ -110,7 +110,7 @@ func TestOverdueWriteMayBeAppliedUntilItsNodeRejectsIt(t *testing.T) {
 func TestOverdueAtomicBatchTakesAllResultsFromItsRetry(t *testing.T) {
 	simulate(t, twoNodes, func(w *network) {
 		db := w.connect()
-		result := start(func() error { _, err := db.Atomic(w.Context(), Put("a", []byte{}), Delete("b")); return err })
+		result := start(func() error { _, err := db.Atomic(w.Context(), Put("a", []byte{}), Delete("{a}")); return err })
 		slow, first := w.arrival()
 		other, second := w.arrival()
 		slow.done(first)

@@ -7,8 +7,6 @@ func TestKeepTTLIsRefusedWhereItCannotApply(t *testing.T) {
 		db, ctx := w.connect(), w.Context()
 		_, err := db.Put(ctx, "k", []byte{}, KeepTTL(), TTL(lockTTL))
 		wantError(w.T, err, ErrInvalidArgument, "mutually exclusive")
-		_, err = db.Atomic(ctx, Put("k", []byte{}, KeepTTL()))
-		wantError(w.T, err, ErrInvalidArgument, "use Txn")
 		_, err = db.Increment(ctx, "k", 1, KeepTTL())
 		wantError(w.T, err, ErrInvalidArgument, "always keeps")
 		w.wantNoFrames(0)

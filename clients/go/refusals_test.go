@@ -50,6 +50,7 @@ var (
 		[]Range{
 			{}, {Limit: 1, Reverse: true}, {All: true, Prefix: "a"}, {Prefix: "day:", Start: "2"},
 			{Prefix: "day:", End: "2"}, {Start: "b", End: "a", Reverse: true}, {Start: "a"}, {End: "a"},
+			{After: "a"}, {Start: "a", After: "a", End: "b"}, {Prefix: "day:", After: "2"},
 		},
 		[][]byte{nil},
 		[]WatchRequest{{}, {Prefixes: []string{"a", ""}}, {Keys: []string{""}}, {All: true, Keys: []string{"a"}}},
@@ -76,6 +77,7 @@ var (
 		"Client.Put Client.PutJSON":                        {[]PutOption{MaxAttempts(1)}, []PutOption{Lease()}},
 		"Client.Update":                                    {[]PutOption{IfAbsent()}, []PutOption{IfVersion(Version{1, 1})}},
 		"Client.Atomic":                                    {[]Operation{Increment("a", 1)}},
+		"Client.DeleteRange":                               {Range{Prefix: "a"}, Range{All: true}, Range{Start: "a", End: "b", Limit: 1}},
 		"Client.Batch":                                     {[]Operation{Touch("a", time.Hour)}},
 		"Txn.Then":                                         {[]Operation{Put("a", []byte{}, IfAbsent())}, []Operation{Delete("a", IfVersion(Version{1, 1}))}},
 		"Tx.Put Tx.PutJSON":                                {[]PutOption{IfAbsent()}, []PutOption{MaxAttempts(1)}},

@@ -26,6 +26,8 @@ type Range struct {
 	Prefix string
 	// Start is the inclusive lower bound. Empty means unbounded.
 	Start string
+	// After is the exclusive lower bound. It excludes Start.
+	After string
 	// End is the exclusive upper bound. Empty means unbounded.
 	End string
 	// Limit is the maximum number of entries. 0 means no limit.
@@ -41,6 +43,13 @@ func (r Range) check() error {
 		return invalid("%s %s lacks the prefix %s. A bound is a whole key: put the prefix before it",
 			name, quoted(bound), quoted(r.Prefix))
 	}
+	low := "Start"
+	if r.After != "" {
+		if r.Start != "" {
+			return invalid("Start and After are mutually exclusive")
+		}
+		low, r.Start = "After", r.After
+	}
 	switch longest := max(len(r.Prefix), len(r.Start), len(r.End)); {
 	case r.Limit < 0:
 		return invalid("The limit is %d; it must be positive, or 0 for none", r.Limit)
@@ -51,12 +60,12 @@ func (r Range) check() error {
 	case r.All && r.Prefix != "":
 		return invalid("All and Prefix are mutually exclusive")
 	case r.Start != "" && !strings.HasPrefix(r.Start, r.Prefix):
-		return lacksPrefix("Start", r.Start)
+		return lacksPrefix(low, r.Start)
 	case r.End != "" && !strings.HasPrefix(r.End, r.Prefix) && r.End != successorOf(r.Prefix):
 		return lacksPrefix("End", r.End)
 	case r.End != "" && r.Start > r.End:
-		return invalid("Start %s is above End %s, which selects no key. The lower bound is Start, also with Reverse",
-			quoted(r.Start), quoted(r.End))
+		return invalid("%s %s is above End %s, which selects no key. The lower bound is %[1]s, also with Reverse",
+			low, quoted(r.Start), quoted(r.End))
 	}
 	return nil
 }
@@ -250,8 +259,8 @@ func newScan(r Range, options []ReadOption) (*scan, error) {
 		Consistency:    read.consistency,
 		MaxStalenessMs: read.maxStalenessMs,
 	}
-	if r.Start != "" {
-		request.Start = []byte(r.Start)
+	if start := cmp.Or(r.Start, r.After); start != "" {
+		request.Start, request.StartExclusive = []byte(start), r.After != ""
 	}
 	if r.End != "" {
 		request.End = []byte(r.End)

@@ -45,6 +45,8 @@ def arguments(request: Request) -> Request:
             continue
         if name in ("key", "value", "prefix", "start", "end"):
             given[name] = b64decode(value)
+        elif name == "after":
+            given["start_after"] = b64decode(value)
         elif name in ("keys", "prefixes", "reads"):
             given[name] = [b64decode(key) for key in value]
         elif name in ("by", "min", "max"):
@@ -344,6 +346,7 @@ ENCODERS: dict[str, Callable[[Any], Request]] = {
     "scan": lambda entries: {"entries": [scanned(entry) for entry in entries]},
     "count": lambda count: {"count": count},
     "deletePrefix": lambda deleted: {"deleted": deleted},
+    "deleteRange": lambda deleted: {"deleted": deleted},
     "txn": committed,
     "increment": lambda result: (
         {"value": str(result)} if isinstance(result, int) else {"value": str(result.value), **versioned(result)}

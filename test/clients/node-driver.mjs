@@ -23,10 +23,11 @@ const toEntry = ({ value, version, expiresAtMs }) => ({
   version: version && toText(version),
   expiresAtMs,
 });
-const withBounds = ({ prefix, start, end, ...options }) => ({
+const withBounds = ({ prefix, start, after, end, ...options }) => ({
   ...options,
   ...(prefix === undefined ? {} : { prefix: bytes(prefix) }),
   ...(start === undefined ? {} : { gte: bytes(start) }),
+  ...(after === undefined ? {} : { gt: bytes(after) }),
   ...(end === undefined ? {} : { lt: bytes(end) }),
 });
 /** A bigint as `by` selects the full 64-bit range. */
@@ -210,6 +211,9 @@ const operations = {
   },
   async deletePrefix({ prefix, ...options }, db) {
     return { deleted: await db.deletePrefix(bytes(prefix), options) };
+  },
+  async deleteRange(request, db) {
+    return { deleted: await db.deleteRange(withBounds(request)) };
   },
   async cancel({ name }) {
     controllers.get(name).abort();

@@ -38,7 +38,7 @@ export interface Request {
   readonly [field: string]: unknown;
 }
 
-const KEY_FIELDS = new Set(['key', 'keys', 'prefix', 'prefixes', 'reads', 'start', 'end', 'versionsOf']);
+const KEY_FIELDS = new Set(['key', 'keys', 'prefix', 'prefixes', 'reads', 'start', 'after', 'end', 'versionsOf']);
 /** These take no `timeoutMs`. */
 const UNTIMED = new Set(['watchOpen', 'watchNext', 'watchClose', 'lockWrite', 'lockLost', 'unlock']);
 

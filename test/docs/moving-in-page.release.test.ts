@@ -35,11 +35,16 @@ test.skipIf(lacksStores)('moving in from Redis and etcd keeps binary and empty v
     etcdctl put e:empty ''
     etcdctl put e:leased a --lease $(etcdctl lease grant 3600 | cut -d ' ' -f 2)
     cat > ${name} <<'END'\n${program}END
+    valkey-cli -u $REDIS_URL acl setuser default +@read -@write -@transaction -pexpiretime
     /usr/bin/${page('REDIS_URL')}
+    consul() { echo '[{"key":"c:a","flags":0,"value":"MQ=="},{"key":"c:folder/","flags":0,"value":""}]'; }
+    ${page('consul kv')}
     ${page('etcdctl')}
     norikv export | jq -c 'del(.version)'`);
   expect(output).toContain("Skipped b'r:list'");
   expect(output.match(/^\{"key".*/gm).map((line) => JSON.parse(line))).toEqual([
+    { key: 'c:a', value: '1' },
+    { key: 'c:folder/', value: '' },
     { key: 'e:binary', valueBase64: '/w==' },
     { key: 'e:empty', value: '' },
     { key: 'r:binary', valueBase64: '/w==' },

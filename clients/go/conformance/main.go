@@ -34,6 +34,7 @@ type request struct {
 	Operations  []request `json:"operations"`
 	Prefix      []byte    `json:"prefix"`
 	Start       []byte    `json:"start"`
+	After       []byte    `json:"after"`
 	End         []byte    `json:"end"`
 	Limit       int       `json:"limit"`
 	Reverse     bool      `json:"reverse"`
@@ -257,7 +258,7 @@ func (r request) forScan() []norikv.ReadOption {
 
 func (r request) keyRange() norikv.Range {
 	return norikv.Range{Prefix: string(r.Prefix), Start: string(r.Start), End: string(r.End),
-		Limit: r.Limit, Reverse: r.Reverse, All: r.Prefix == nil}
+		After: string(r.After), Limit: r.Limit, Reverse: r.Reverse, All: r.Prefix == nil}
 }
 
 // By name: each client, what its token callback returns, and the function that cancels a call.
@@ -405,6 +406,9 @@ func perform(ctx context.Context, r request) (response, error) {
 			options = append(options, norikv.AllowEmptyPrefix())
 		}
 		deleted, err := db.DeletePrefix(ctx, string(r.Prefix), options...)
+		return response{"deleted": deleted}, err
+	case "deleteRange":
+		deleted, err := db.DeleteRange(ctx, r.keyRange())
 		return response{"deleted": deleted}, err
 	case "scan":
 		return scanned(db.Scan(ctx, r.keyRange(), r.forScan()...))

@@ -25,7 +25,7 @@ final class ClassPathTest {
     public void accept(String address) {
       check(ServiceLoader.load(LoadBalancerProvider.class).findFirst().isEmpty(), "the service files are hidden");
       try (NoriClient db = Checks.builder().endpoints(address).connect()) {
-        db.batch(List.of(Put.of("a", "1").ifAbsent(), Delete.of("b")));
+        db.batch(List.of(Put.of("a", "1").ifAbsent(), Delete.of("{a}")));
         check(db.get("a").isEmpty() && db.scan().stream().findAny().isEmpty(), "the node's results arrive");
       }
     }

@@ -123,6 +123,7 @@ final class ConformanceDriver {
     Scan scan = request.has("snapshot") ? all.snapshot(isSet(request, "snapshot")) : all;
     if (request.has("prefix")) scan = scan.prefix(bytes(request.get("prefix")));
     if (request.has("start")) scan = scan.from(bytes(request.get("start")));
+    if (request.has("after")) scan = scan.after(bytes(request.get("after")));
     if (request.has("end")) scan = scan.before(bytes(request.get("end")));
     if (request.has("limit")) scan = scan.limit(request.get("limit").getAsLong());
     if (isSet(request, "withExpiry")) scan = scan.withExpiry();
@@ -254,6 +255,7 @@ final class ConformanceDriver {
         for (WriteResult each : atomic ? db.batch(writes) : db.writeAll(writes)) results.add(json(each));
         response.add("results", results);
       }
+      case "deleteRange" -> response.addProperty("deleted", db.deleteRange(scan(db.scan(), request)));
       case "deletePrefix" -> {
         byte[] prefix = bytes(request.get("prefix"));
         boolean isAll = prefix.length == 0 && isSet(request, "all");

@@ -32,7 +32,7 @@ final class RefusalTest {
   /** These get null in place of each of their objects. Those with a "!" also get an empty first argument. */
   private static final Map<Class<?>, String> CALLS = Map.ofEntries(
       Map.entry(NoriClient.class, "get! getAsync! getAll getEach put! putAsync! delete! deleteAsync! deletePrefix!"
-          + " batch batchAsync writeAll update! updateAsync! compute! computeAsync! txn txnAsync increment!"
+          + " deleteRange batch batchAsync writeAll update! updateAsync! compute! computeAsync! txn txnAsync increment!"
           + " incrementAsync! incrementWithExpiry incrementWithExpiryAsync touch! touchAsync! lock! lockAsync"
           + " tryLock! tryLockAsync snapshotPrefix! snapshotPrefixAsync! withTimeout withConsistency"),
       Map.entry(NoriSnapshot.class, "get! getAsync! getAll"),
@@ -128,7 +128,7 @@ final class RefusalTest {
           () -> db.touch(touch.ifVersion(other)),
           () -> db.increment(Increment.of("a").min(1).min(0)),
           () -> db.increment(Increment.of("a").max(0).max(1)),
-          () -> db.batch(List.of(PUT.keepTtl())),
+          () -> db.deleteRange(db.scan().prefix("a").limit(1)),
           () -> db.txn(Txn.create().write(PUT.ifAbsent())),
           () -> db.txn(Txn.create().write(touch)),
           () -> db.transactVoid(tx -> tx.put(PUT.ifVersion(VERSION))),

@@ -2,7 +2,8 @@
 """The blocking client."""
 
 import threading
-import time
+
+from ._clock import monotonic, sleep
 
 
 class Client:
@@ -78,7 +79,7 @@ class Client:
                 elif isinstance(step, Until):
                     wait(*step)
                 elif step:
-                    time.sleep(step)
+                    sleep(step)
         except StopIteration as end:
             return cast(Result, end.value)
         finally:
@@ -92,7 +93,7 @@ class Client:
         own = track(self, call) if ENCLOSING.get() else None
         try:
             engine.submit((call,))
-            if not call.waiter.acquire(timeout=max(0, call.scope.deadline - time.monotonic())):
+            if not call.waiter.acquire(timeout=max(0, call.scope.deadline - monotonic())):
                 engine.dispatcher.withdraw(call)
         except BaseException as interruption:
             self._interrupted(engine, call, interruption)

@@ -78,7 +78,6 @@ class KeepTtlTest(NodesTest):
         db, invalid = self.db, norikv.InvalidArgumentError
         self.assertRaisesRegex(invalid, "mutually exclusive", db.put, "a", "", ttl=1, keep_ttl=True)
         self.assertRaisesRegex(invalid, "mutually exclusive", db.update, "a", self.fail, ttl=1, keep_ttl=True)
-        self.assertRaisesRegex(invalid, "use txn", db.batch, [norikv.Put("a", "", keep_ttl=True)])
         self.assertRaisesRegex(TypeError, "True or False", db.put, "a", "", keep_ttl="false")
         self.assertRaisesRegex(TypeError, "Did you mean .keep_ttl", db.put, "a", "", keepttl=True)
         self.assertRaisesRegex(TypeError, "Did you mean .expiries", db.watch, "a", expires=True)

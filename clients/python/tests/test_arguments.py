@@ -8,12 +8,13 @@ import unittest
 from datetime import timedelta
 from typing import Any
 
+from fake_node import FakeNode
+
 import norikv
 from norikv import Delete, Put, Version
 from norikv._endpoints import parse_endpoints
-from norikv._operations import Scope
-from norikv._prefix_delete import PrefixDelete
-from norikv._requests import check_batch
+from norikv._prefix_delete import prefix_to_delete
+from norikv._requests import check_atomic
 
 
 class EndpointsTest(unittest.TestCase):
@@ -46,8 +47,7 @@ class ArgumentsTest(unittest.TestCase):
             self.assertRaises(norikv.InvalidArgumentError, wrong)
         large = [Put("a", "b" * 2**20) for _ in range(2)]
         for batch in ([Delete("a")] * 4097, large):
-            self.assertRaises(norikv.InvalidArgumentError, check_batch, batch, True)
-            self.assertEqual(check_batch(batch, False), batch)
+            self.assertRaises(norikv.InvalidArgumentError, check_atomic, batch)
 
     def test_invalid_transactions_watches_and_locks_are_rejected_before_connecting(self) -> None:
         db: Any = norikv.AsyncClient("localhost")
@@ -86,7 +86,7 @@ class ArgumentsTest(unittest.TestCase):
             ((None, True), "prefix must be str or bytes"),
         ):
             with self.assertRaisesRegex((norikv.InvalidArgumentError, TypeError), pattern):
-                PrefixDelete(*wrong, Scope(1, 1, None))
+                prefix_to_delete(*wrong)
 
     def test_times_are_seconds_or_a_timedelta(self) -> None:
         self.assertEqual(Put("a", "b", ttl=0.0001).ttl_ms, 1)
@@ -96,7 +96,8 @@ class ArgumentsTest(unittest.TestCase):
         wrong: Any
         for wrong in ("false", Version(1, 1)):
             self.assertRaisesRegex(TypeError, "if_absent must be True or False", Put, "a", "b", if_absent=wrong)
-            self.assertRaisesRegex(TypeError, "atomic must be True or False", check_batch, [], wrong)
+            with norikv.Client(FakeNode(self).address, lazy=True) as db:
+                self.assertRaisesRegex(TypeError, "atomic must be True or False", db.batch, [], atomic=wrong)
 
     def test_the_cluster_id_may_have_any_case_and_surrounding_space(self) -> None:
         self.assertEqual(norikv.AsyncClient("localhost", cluster_id=f" {'AB' * 16}\n").cluster_id, "ab" * 16)

@@ -126,7 +126,7 @@ class ClientsTest(unittest.TestCase):
     def test_operations_carry_the_span_of_their_caller(self) -> None:
         with norikv.Client(**self.options) as db:
             with TracerProvider().get_tracer("test").start_as_current_span("request") as span:
-                db.batch([norikv.Put("a", "1"), norikv.Put("b", "1")])
+                db.batch([norikv.Put("{t}a", "1"), norikv.Put("{t}b", "1")])
             db.get("a")
         traced, untraced = self.node.frames
         context = span.get_span_context()

@@ -27,7 +27,7 @@ CLUSTER, SUCCESSOR = (f"{'0' * 12}{generation}{'a' * 16}" for generation in ("ff
 class DispatcherTest(unittest.TestCase):
     def setUp(self) -> None:
         # The age of a retry also follows the wall clock.
-        wall_clock = mock.patch("norikv._frames.time", mock.Mock(time=lambda: self.now))
+        wall_clock = mock.patch("norikv._frames.wall_time", lambda: self.now)
         wall_clock.start()
         self.addCleanup(wall_clock.stop)
 

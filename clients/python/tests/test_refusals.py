@@ -22,6 +22,7 @@ CALLS: dict[str, dict[str, Any]] = {
     **{name: {"endpoints": "unused"} for name in ("Client", "AsyncClient", "connect")},
     "get_many": {"keys": ["a"]},
     "delete_prefix": {"prefix": "a"},
+    "delete_range": {"prefix": "a"},
     "batch": {"operations": [norikv.Put("a", "1")]},
     "transact": {"function": lambda tx: tx.put("a", "1")},
     "check": {"check": norikv.Check("a", absent=True)},

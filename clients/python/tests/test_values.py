@@ -82,7 +82,7 @@ class ValuesTest(unittest.TestCase):
         self.assertRaisesRegex(UnicodeDecodeError, "'culprit'", lambda: entry.text)
 
     def test_an_expiry_in_the_past_gives_a_positive_delay_and_survives_pickling(self) -> None:
-        failure = pickle.loads(pickle.dumps(out_of_range("", None, 5.0)))
+        failure = pickle.loads(pickle.dumps(out_of_range("", b"a", None, 5.0)))
         self.assertEqual((failure.expires_at, failure.retry_after), (5.0, 0.001))
 
     def test_a_forged_cursor_never_widens_the_range(self) -> None:
@@ -172,3 +172,7 @@ class ValuesTest(unittest.TestCase):
 
 if __name__ == "__main__":
     unittest.main()
+
+    def test_a_version_may_be_parsed_json(self) -> None:
+        for parsed in ([3, 14], {"term": 3, "index": 14}, {"index": "14", "term": "3"}):
+            self.assertEqual(norikv.Put("a", "", if_version=parsed).if_version, (3, 14))

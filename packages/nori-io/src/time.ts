@@ -9,14 +9,30 @@ function original<T extends object>(found: T, name: string): T {
   return clock?.[`_${name}`] ?? found;
 }
 
-export const setTimeout = original(timers.setTimeout, 'setTimeout');
-export const clearTimeout = original(timers.clearTimeout, 'clearTimeout');
-export const setInterval = original(timers.setInterval, 'setInterval');
-export const clearInterval = original(timers.clearInterval, 'clearInterval');
-export const setImmediate = original(timers.setImmediate, 'setImmediate');
+/**
+ * A mock of node:test hides the original, and must not be kept. So a timer that is mocked at load time is looked up again
+ * until it is real.
+ */
+function realTimer<Name extends Exclude<keyof typeof timers, 'promises'>>(name: Name): (typeof timers)[Name] {
+  let timer = original(timers[name], name);
+  const isMock = (): boolean => timer.name.startsWith('bound #');
+  if (!isMock()) return timer;
+  return ((...args: unknown[]) => {
+    if (isMock()) timer = original(timers[name], name);
+    if (isMock()) throw new Error(`node:test has mocked ${name}. Import NoriKV before mock.timers.enable()`);
+    return Reflect.apply(timer, undefined, args);
+  }) as (typeof timers)[Name];
+}
+
+export const setTimeout = realTimer('setTimeout');
+export const clearTimeout = realTimer('clearTimeout');
+export const setInterval = realTimer('setInterval');
+export const clearInterval = realTimer('clearInterval');
+export const setImmediate = realTimer('setImmediate');
 
 /** Wall-clock time, milliseconds since the epoch. */
-export const { now } = original(Date, 'Date');
+export const now: () => number =
+  'isMock' in Date ? () => Math.floor(performance.timeOrigin + monotonic()) : original(Date, 'Date').now;
 
 /** Monotonic time in milliseconds. The real `now` is on the prototype, so an own property is a fake. */
 export const monotonic: () => number = Object.hasOwn(performance, 'now')

@@ -43,3 +43,8 @@ test.each([false, true])('the clock advances when it is loaded under fake timers
   await new Promise<void>((resolve) => systemClock.setTimer(5, resolve));
   expect(systemClock.monotonic()).toBeGreaterThan(before);
 });
+
+test.each(['nori-io', 'nori-observe'])('%s keeps no mock of node:test, and names one that blocks it', async (name) => {
+  const { stdout } = await run(process.execPath, [path.join(import.meta.dirname, 'mocked-process.mjs'), name]);
+  expect(stdout).toBe('node:test has mocked setTimeout. Import NoriKV before mock.timers.enable()\nwaited true\n');
+});

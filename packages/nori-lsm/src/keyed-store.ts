@@ -17,7 +17,7 @@ import {
   SIZE_RANGE,
 } from './base/call-shapes.js';
 import { invalid, LsmError, replacingRemedy } from './base/errors.js';
-import { decodeValue, encodeJson } from './base/formats.js';
+import { decodeValue, encodeJson, toFormat } from './base/formats.js';
 import { rangeOf, withOwnBounds } from './base/key-range.js';
 import { KIND_PUT, KIND_TOMBSTONE } from './base/limits.js';
 import type {
@@ -67,6 +67,20 @@ import { checkedKey, checkedValue, NO_VALUE } from './write/operations.js';
 const foundEntry = (found: VisibleEntry | undefined): FoundEntry | undefined =>
   found && { value: found.value, expiresAtMs: found.expiresAtMs, version: found.seq };
 
+/** @inline */
+type PointReadOptions = ReadOptions & Pick<ScanOptions, 'as'>;
+
+const hasFormat = (options: unknown): options is { readonly as: unknown } =>
+  typeof options === 'object' && options !== null && 'as' in options;
+
+/** Separates `as` from the other options of a point read. */
+const splitFormat = ({ as, ...rest }: { readonly as: unknown }) => {
+  const format = toFormat(as);
+  const decode = (key: Bytes, value: Uint8Array | undefined): unknown =>
+    value && format ? decodeValue(key, value, format) : value;
+  return { rest: rest as ReadOptions, decode };
+};
+
 const NO_PREFIX: readonly Uint8Array[] = [new Uint8Array(0)];
 
 const checkCursorOptions = (options: CursorOptions): void => {
@@ -100,7 +114,18 @@ export abstract class KeyedStore {
    *
    * The result is the state at the time of the call, even if the read waits for the disk.
    */
-  async get(key: Bytes, options?: ReadOptions): Promise<Uint8Array | undefined> {
+  get(key: Bytes, options?: PointReadOptions): Promise<Uint8Array | undefined>;
+  /** With `as`, the value is parsed JSON or a string. An invalid one is `LSM_INVALID_ARGUMENT`. */
+  get<T = unknown, F extends Format = 'json'>(
+    key: Bytes,
+    options: As<ReadOptions, F>,
+  ): Promise<Decoded<F, T> | undefined>;
+  get(key: Bytes, options?: PointReadOptions): Promise<Uint8Array | undefined>;
+  async get(key: Bytes, options?: ReadOptions): Promise<unknown> {
+    if (hasFormat(options)) {
+      const { rest, decode } = splitFormat(options);
+      return decode(key, await this.get(key, rest));
+    }
     const found = this.#reader.read(this.#storedKey(key), this.#seqOf(options));
     return found instanceof Promise ? found.then((entry) => entry?.value) : found?.value;
   }
@@ -124,12 +149,32 @@ export abstract class KeyedStore {
   }
 
   /** As {@link get}, but synchronous. A block cache miss reads from disk on the calling thread. */
-  getSync(key: Bytes, options?: ReadOptions): Uint8Array | undefined {
+  getSync(key: Bytes, options?: PointReadOptions): Uint8Array | undefined;
+  /** With `as`, the value is parsed JSON or a string. An invalid one is `LSM_INVALID_ARGUMENT`. */
+  getSync<T = unknown, F extends Format = 'json'>(key: Bytes, options: As<ReadOptions, F>): Decoded<F, T> | undefined;
+  getSync(key: Bytes, options?: PointReadOptions): Uint8Array | undefined;
+  getSync(key: Bytes, options?: ReadOptions): unknown {
+    if (hasFormat(options)) {
+      const { rest, decode } = splitFormat(options);
+      return decode(key, this.getSync(key, rest));
+    }
     return this.#reader.get(this.#storedKey(key), this.#seqOf(options))?.value;
   }
 
   /** As {@link getSync}, with expiry and version. */
-  getEntry(key: Bytes, options?: ReadOptions): FoundEntry | undefined {
+  getEntry(key: Bytes, options?: PointReadOptions): FoundEntry | undefined;
+  /** With `as`, the value is parsed JSON or a string. An invalid one is `LSM_INVALID_ARGUMENT`. */
+  getEntry<T = unknown, F extends Format = 'json'>(
+    key: Bytes,
+    options: As<ReadOptions, F>,
+  ): FoundEntry<Decoded<F, T>> | undefined;
+  getEntry(key: Bytes, options?: PointReadOptions): FoundEntry | undefined;
+  getEntry(key: Bytes, options?: ReadOptions): unknown {
+    if (hasFormat(options)) {
+      const { rest, decode } = splitFormat(options);
+      const entry = this.getEntry(key, rest);
+      return entry && { ...entry, value: decode(key, entry.value) };
+    }
     return foundEntry(this.#reader.get(this.#storedKey(key), this.#seqOf(options)));
   }
 
@@ -160,7 +205,18 @@ export abstract class KeyedStore {
    * Returns the values of `keys` in order, from one consistent view. Yields to the event loop every few milliseconds.
    * Reads that wait for the device overlap.
    */
-  async getMany(keys: readonly Bytes[], options?: ReadOptions): Promise<(Uint8Array | undefined)[]> {
+  getMany(keys: readonly Bytes[], options?: PointReadOptions): Promise<(Uint8Array | undefined)[]>;
+  /** With `as`, the value is parsed JSON or a string. An invalid one is `LSM_INVALID_ARGUMENT`. */
+  getMany<T = unknown, F extends Format = 'json'>(
+    keys: readonly Bytes[],
+    options: As<ReadOptions, F>,
+  ): Promise<(Decoded<F, T> | undefined)[]>;
+  getMany(keys: readonly Bytes[], options?: PointReadOptions): Promise<(Uint8Array | undefined)[]>;
+  async getMany(keys: readonly Bytes[], options?: ReadOptions): Promise<unknown> {
+    if (hasFormat(options)) {
+      const { rest, decode } = splitFormat(options);
+      return (await this.getMany(keys, rest)).map((value, at) => decode(keys[at]!, value));
+    }
     if (!Array.isArray(keys)) throw invalid('keys must be an array');
     const { engine, clock } = this.#database;
     const seq = this.#seqOf(options) ?? engine.lastSeq;

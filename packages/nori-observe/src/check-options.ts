@@ -15,3 +15,10 @@ const HISTOGRAM_NAMES: ReadonlySet<string> = new Set(['help', 'buckets']);
 export function checkMetricOptions(type: string, options: unknown): void {
   checkOptions(type, options, type === 'histogram' ? HISTOGRAM_NAMES : METRIC_NAMES);
 }
+
+/** For a gauge or histogram. Other libraries take labels in this place. */
+export function checkValue(value: number): number {
+  if (typeof value === 'number') return value;
+  const message = `A metric's value must be a number, not ${typeof value}. Pass labels when you bind the handle.`;
+  throw new ObserveError('OBSERVE_INVALID_VALUE', message);
+}

@@ -1,3 +1,4 @@
+import { checkValue } from './check-options.js';
 import type { VizEvent } from './events.js';
 import type { Counter, Gauge, Histogram, HistogramOptions, Labels, Meter, MetricOptions } from './meter.js';
 import { noopMeter } from './noop-meter.js';
@@ -26,13 +27,13 @@ class GaugeShare implements Gauge {
 
   set(value: number): void {
     if (this.#isReleased) return;
-    this.#value = value;
+    this.#value = checkValue(value);
     this.#publish();
   }
 
   add(delta: number): void {
     if (this.#isReleased) return;
-    this.#value += delta;
+    this.#value += checkValue(delta);
     if (this.#isMax) this.#publish();
     else this.#series.add(delta);
   }

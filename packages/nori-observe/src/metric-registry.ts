@@ -1,4 +1,4 @@
-import { checkMetricOptions, checkOptions } from './check-options.js';
+import { checkMetricOptions, checkOptions, checkValue } from './check-options.js';
 import type { VizEvent } from './events.js';
 import {
   type Counter,
@@ -117,11 +117,11 @@ class SlabGauge implements Gauge {
   }
 
   set(value: number): void {
-    this.#slab.values[this.#slot] = value;
+    this.#slab.values[this.#slot] = checkValue(value);
   }
 
   add(delta: number): void {
-    this.#slab.values[this.#slot]! += delta;
+    this.#slab.values[this.#slot]! += checkValue(delta);
   }
 }
 
@@ -139,7 +139,7 @@ class SlabHistogram implements Histogram {
 
   /** Ignores NaN and non-numbers. */
   observe(value: number, exemplar?: Exemplar): void {
-    if (typeof value !== 'number' || Number.isNaN(value)) return;
+    if (Number.isNaN(checkValue(value))) return;
     const bounds = this.#bounds;
     // The first bound that is not below the value.
     let low = 0;

@@ -13,6 +13,8 @@ export type ObserveErrorCode =
   | 'OBSERVE_INVALID_OPTION'
   /** The name is taken by a metric of another type. */
   | 'OBSERVE_TYPE_CONFLICT'
+  /** The value of a gauge or histogram is not of type `number`. */
+  | 'OBSERVE_INVALID_VALUE'
   /** A counter increment is negative or not a number. */
   | 'OBSERVE_NEGATIVE_INCREMENT';
 

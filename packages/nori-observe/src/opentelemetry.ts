@@ -1,6 +1,6 @@
 // Adapter for applications that already use the OpenTelemetry SDK. It declares the types it needs and imports nothing
 // from OpenTelemetry. To export without the SDK, use `nori-observe/otlp`.
-import { checkMetricOptions } from './check-options.js';
+import { checkMetricOptions, checkValue } from './check-options.js';
 import { DURATION_BUCKETS_SECONDS, type Gauge, type Labels, type Meter } from './meter.js';
 import type { MetricType } from './metric-registry.js';
 import { instrumentName } from './otlp/instrument.js';
@@ -16,11 +16,14 @@ export interface OpenTelemetryOptions {
 /** The subset of the `@opentelemetry/api` `Meter` that the adapter uses. */
 export interface OpenTelemetryMeter {
   createCounter(name: string, options?: OpenTelemetryOptions): { add(value: number, attributes?: Labels): void };
-  createGauge(name: string, options?: OpenTelemetryOptions): { record(value: number, attributes?: Labels): void };
+  createObservableGauge(
+    name: string,
+    options?: OpenTelemetryOptions,
+  ): { addCallback(callback: (result: { observe(value: number, attributes?: Labels): void }) => void): void };
   createHistogram(name: string, options?: OpenTelemetryOptions): { record(value: number, attributes?: Labels): void };
 }
 
-/** OpenTelemetry gauges have no `add`, so the current values are kept here, for all adapters of one meter. */
+/** The gauges of all adapters of one meter. They are observed, because a delta export omits one that was not set. */
 const gaugesOf = /* @__PURE__ */ new WeakMap<OpenTelemetryMeter, Map<string, Gauge>>();
 
 /**
@@ -64,14 +67,15 @@ export function openTelemetryMeter(meter: OpenTelemetryMeter): Meter {
       const key = metric + labelKey(sortedLabels(metric, labels));
       let handle = gauges.get(key);
       if (handle === undefined) {
-        const gauge = once('gauge', metric, options?.help, (name, described) => meter.createGauge(name, described));
+        const gauge = once('gauge', metric, options?.help, (name, described) =>
+          meter.createObservableGauge(name, described),
+        );
         let value = 0;
+        gauge.addCallback((result) => result.observe(value, labels));
         const set = (next: number): void => {
-          value = next;
-          gauge.record(value, labels);
+          value = checkValue(next);
         };
-        set(0);
-        handle = { set, add: (delta) => set(value + delta) };
+        handle = { set, add: (delta) => set(value + checkValue(delta)) };
         gauges.set(key, handle);
       }
       return handle;
@@ -84,7 +88,7 @@ export function openTelemetryMeter(meter: OpenTelemetryMeter): Meter {
       );
       return {
         observe(value) {
-          if (Number.isFinite(value)) histogram.record(value, labels);
+          if (Number.isFinite(checkValue(value))) histogram.record(value, labels);
         },
       };
     },

@@ -1,5 +1,5 @@
 // Adapter for applications that already use prom-client. It declares the types it needs and imports nothing from it.
-import { checkMetricOptions } from './check-options.js';
+import { checkMetricOptions, checkValue } from './check-options.js';
 import { type Counter, DURATION_BUCKETS_SECONDS, type Gauge, type Labels, type Meter } from './meter.js';
 
 /** Configuration passed to prom-client when a metric is created. */
@@ -71,7 +71,10 @@ export function promClientMeter<R extends PromClientRegistry>(
       series.inc(0);
       const gauges = gaugesOf.get(metric) ?? new Map<string, Gauge>();
       const key = JSON.stringify(Object.entries(labels).sort());
-      const handle: Gauge = gauges.get(key) ?? { set: (value) => series.set(value), add: (delta) => series.inc(delta) };
+      const handle: Gauge = gauges.get(key) ?? {
+        set: (value) => series.set(checkValue(value)),
+        add: (delta) => series.inc(checkValue(delta)),
+      };
       gaugesOf.set(metric, gauges.set(key, handle));
       return handle;
     },
@@ -85,7 +88,7 @@ export function promClientMeter<R extends PromClientRegistry>(
       return {
         observe(value) {
           // prom-client throws on non-finite values.
-          if (Number.isFinite(value)) series.observe(value);
+          if (Number.isFinite(checkValue(value))) series.observe(value);
         },
       };
     },

@@ -197,9 +197,8 @@ describe('arguments of other types', () => {
     histogram.observe(5);
     for (const value of ['1', '', null, [], true] as never[]) {
       expect(codeOf(() => counter.inc(value))).toBe('OBSERVE_NEGATIVE_INCREMENT');
-      histogram.observe(value);
+      expect(codeOf(() => histogram.observe(value))).toBe('OBSERVE_INVALID_VALUE');
     }
-    histogram.observe(undefined as never);
     expect(currentValue(registry, 'a_total')).toBe(5);
     expect(registry.snapshot()[1]?.series[0]).toMatchObject({ count: 1, sum: 5 });
   });

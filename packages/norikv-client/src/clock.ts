@@ -37,4 +37,10 @@ export const systemClock: ClientClock = {
   nextTurn: (fn): void => void setImmediate(fn),
 };
 
+/** Ends the message of a timeout. Node's own sockets use `process.nextTick`, which sinon replaces by default. */
+export const fakeTimerHint = (): string =>
+  'clock' in process.nextTick
+    ? ". Fake timers have replaced process.nextTick, which can block sockets; pass toNotFake: ['nextTick']"
+    : '';
+
 export const systemRandom = (): number => Math.random();

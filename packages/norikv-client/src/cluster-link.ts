@@ -1,4 +1,5 @@
 import type { ClusterView as ViewMessage } from 'norikv-protocol';
+import { fakeTimerHint } from './clock.js';
 import { errorText, NoriError } from './common/errors.js';
 import type { RetryBudget } from './common/retry.js';
 import { describeChannels } from './diagnostics.js';
@@ -238,7 +239,7 @@ const unreachable = (channels: readonly Channel[], durationMs: number, wallMs: n
     message: lastError === undefined ? 'No response yet' : errorText(lastError),
   }));
   const message =
-    `No endpoint is reachable (${describeChannels(channels)}). Check that endpoints use the client port, 7447 by ` +
+    `No endpoint is reachable (${describeChannels(channels)})${fakeTimerHint()}. Check that endpoints use the client port, 7447 by ` +
     'default. To wait longer for nodes that are starting, set timeoutMs.';
   return new NoriError('UNAVAILABLE', message, { attempts });
 };

@@ -1,5 +1,6 @@
 import type { KeyHasher } from 'norikv-protocol';
 import type { ClientClock } from './clock.js';
+import { fakeTimerHint } from './clock.js';
 import { ClusterLink, type LinkHost } from './cluster-link.js';
 import { AbortRegistry } from './common/abort-registry.js';
 import { errorText, NoriError, type NoriErrorCode, type NoriErrorDetails, withoutStack } from './common/errors.js';
@@ -499,9 +500,16 @@ export class Dispatcher implements LinkHost {
     }
     const timeoutMs = operation.deadlineMs - Math.floor(operation.startedMs);
     const where = describeState(operation, this.#routes);
-    this.#fail(operation, 'DEADLINE_EXCEEDED', `Timed out after ${timeoutMs} ms: ${where}`, {}, undefined, {
-      cancel: false,
-    });
+    this.#fail(
+      operation,
+      'DEADLINE_EXCEEDED',
+      `Timed out after ${timeoutMs} ms: ${where}${fakeTimerHint()}`,
+      {},
+      undefined,
+      {
+        cancel: false,
+      },
+    );
   }
 
   #abort(operation: Operation, reason: unknown): void {

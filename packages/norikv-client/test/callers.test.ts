@@ -30,7 +30,7 @@ test('rejects a value that is neither a string nor bytes, and suggests a convers
   const messages = [];
   const values: unknown[] = [5, 5n, { a: 1 }, runInNewContext('[107]'), true, null, undefined, new ArrayBuffer(2)];
   for (const value of values) messages.push((await failure(client.put('k', value as string))).message);
-  const json = '; use putJson, and read it with getJson';
+  const json = "; use putJson, or in a batch or txn type: 'putJson', and read it with getJson";
   expect(messages).toEqual(
     [
       'number; use String(value)',

@@ -188,12 +188,10 @@ describe('batches', () => {
     expect(client.stats().pending).toBe(0);
   });
 
-  test('across shards are rejected unless atomic is false', async () => {
+  test('across shards are independent with atomic: false', async () => {
     const node = await startNode();
     const client = await connect(node);
     const operations = Array.from({ length: 20 }, (_, i) => ({ type: 'put' as const, key: `k${i}`, value: '1' }));
-    expect((await failure(client.batch(operations))).code).toBe('CROSS_SHARD');
-    expect(node.rows).toEqual([]);
     expect(await client.batch(operations, { atomic: false })).toHaveLength(20);
     const again = await failure(
       client.batch([...operations.slice(0, 2).map((o) => ({ ...o, ifAbsent: true })), operations[2]!], {

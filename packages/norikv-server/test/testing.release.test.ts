@@ -128,10 +128,20 @@ test('has the requested number of Raft groups, also after restarts', async () =>
   expect(await healthOf(cluster)).toMatchObject({ groupCount: 24 });
 });
 
-test('has one Raft group per shard without replicationGroups', async () => {
-  await using perShard = await startTestCluster({ nodes: 1 });
-  await perShard.client.put('key', 'value', LONG_TIMEOUT);
-  expect(await healthOf(perShard)).toMatchObject({ groupCount: 1024 });
+test('has one Raft group by default, and names its leader through each fault', async () => {
+  await using own = await startTestCluster();
+  await own.client.put('key', 'value', LONG_TIMEOUT);
+  expect(await healthOf(own)).toMatchObject({ groupCount: 1 });
+  for (const [begin, end] of [
+    [(id) => own.kill(id), (id) => own.restart(id)],
+    [(id) => own.pause(id), (id) => own.resume(id)],
+    [(id) => own.partition([id]), () => own.heal()],
+  ]) {
+    const former = await own.leader();
+    await begin(former);
+    expect(await own.leader('key')).not.toBe(former);
+    await end(former);
+  }
 });
 
 test('each node has its zone', async () => {

@@ -27,6 +27,20 @@ export const RANGES: readonly CoordinationCase[] = [
     },
   },
   {
+    name: 'a range delete removes the keys of a scan, and refuses a range that may be too wide by mistake',
+    async run({ untagged: db, raw }) {
+      await Promise.all([...'abcdef'].map((key) => db.put(key, '')));
+      for (const range of [{}, { prefix: '' }, { prefix: db.prefix, start: '' }, { prefix: db.prefix, end: 'c' }]) {
+        await raw.fails({ op: 'deleteRange', ...range }, 'INVALID_ARGUMENT');
+      }
+      expect(await db.call({ op: 'count', prefix: '', after: 'd' })).toEqual({ count: 2 });
+      expect(await db.call({ op: 'deleteRange', prefix: '', end: 'b' })).toEqual({ deleted: 1 });
+      expect(await db.call({ op: 'deleteRange', after: 'b', end: 'e' })).toEqual({ deleted: 2 });
+      expect(await db.call({ op: 'deleteRange', prefix: '', start: 'f' })).toEqual({ deleted: 1 });
+      expect(await db.call({ op: 'scan', prefix: '' })).toMatchObject(entriesOf(['b', 'e']));
+    },
+  },
+  {
     name: 'a prefix delete removes only its keys, and a watch sees each deletion',
     async run({ untagged: db }) {
       await Promise.all(KEYS.map((key) => db.put(key, 'value')));

@@ -22,7 +22,7 @@ from ._loops import LoopBridge, LoopToken
 from ._operations import Call
 from ._options import explained
 from ._plans import Plan, Result, Until
-from ._prefix_delete import PrefixDelete
+from ._prefix_delete import PrefixDelete, prefix_to_delete, range_to_delete
 from ._requests import Pages, Update, check_atomic, check_batch, check_keys, check_results
 from ._reruns import ENCLOSING, record_lock, track
 from ._rows import Delete, Get, Put, Row, scan_request
@@ -49,7 +49,7 @@ from ._types import (
     Written,
     decode_json,
 )
-from ._waiting import Acquiring, deadline_after, wait_async
+from ._waiting import Acquiring, deadline_after, sleep_async, wait_async
 from ._watch import AsyncWatch
 
 
@@ -290,7 +290,23 @@ class AsyncClient(Core):
         ``timeout`` applies to each page and each batch. After an error, its ``deleted`` has the count so far, and
         another call deletes the remaining keys.
         """
-        with PrefixDelete(prefix, all, self._scope(timeout)) as deletion:
+        return await self._delete_keys("delete_prefix", prefix_to_delete(prefix, all), timeout)
+
+    @explained
+    async def delete_range(
+        self,
+        *,
+        prefix: Bytes = OMITTED,
+        start: Optional[Bytes] = OMITTED,
+        start_after: Optional[Bytes] = OMITTED,
+        end: Optional[Bytes] = OMITTED,
+        timeout: Optional[Seconds] = None,
+    ) -> int:
+        """Like :meth:`delete_prefix`, for the keys of a :meth:`scan`. It refuses a bound that is ``None`` or empty."""
+        return await self._delete_keys("delete_range", range_to_delete(prefix, start, start_after, end), timeout)
+
+    async def _delete_keys(self, method: str, request: Any, timeout: Optional[Seconds]) -> int:
+        with PrefixDelete(method, request, self._scope(timeout)) as deletion:
             await self._drive(deletion.run())
         return deletion.deleted
 
@@ -845,7 +861,7 @@ class AsyncClient(Core):
                 elif isinstance(step, Until):
                     await wait_async(*step)
                 else:
-                    await asyncio.sleep(step)
+                    await sleep_async(step)
         except StopIteration as end:
             return cast(Result, end.value)
         finally:

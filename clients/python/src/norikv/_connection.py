@@ -4,13 +4,13 @@ import contextlib
 import logging
 import re
 import threading
-import time
 from collections.abc import Iterator
 from functools import partial
 from typing import Any, Optional
 
 import grpc
 
+from ._clock import cancelled_after, monotonic
 from ._dispatcher import Dispatcher
 from ._hedge import hedged
 from ._messages import HealthCheckResponse, ResultFrame, WatchClusterResponse
@@ -121,16 +121,16 @@ class Connection(threading.Thread):
                 self.hurry.wait(reconnection.delay - pause)
 
     def _probe(self, stream: Stream, on_result: OnChecked) -> None:
-        started = time.monotonic()
+        started = monotonic()
 
         def report(call: Any) -> None:
-            on_result(stream, _is_serving(call), time.monotonic() - started)
+            on_result(stream, _is_serving(call), monotonic() - started)
 
         # The channel may have been closed. Then the stream has ended too.
         with contextlib.suppress(ValueError):
             if (channel := self._channel) is not None:
                 check = channel.unary_unary(_HEALTH_CHECK)
-                check.future(b"", timeout=_PROBE_DEADLINE).add_done_callback(report)
+                cancelled_after(_PROBE_DEADLINE, check.future(b"")).add_done_callback(report)
 
     def _attempt(self) -> tuple[Ending, bool]:
         """Connects, and serves one stream until it ends. Returns the reason, and whether the stream had opened."""
@@ -177,7 +177,7 @@ class Connection(threading.Thread):
         ending, is_open = Ending("the node ended the stream"), False
         try:
             response = dict(call.initial_metadata() or ())
-            round_trip = time.monotonic() - started
+            round_trip = monotonic() - started
             if not response:
                 with contextlib.suppress(grpc.FutureTimeoutError):
                     call.exception(_STATUS_WAIT)
@@ -211,7 +211,7 @@ class Connection(threading.Thread):
         return ending, is_open
 
     def _start_upgrade(self, stream: Stream, headers: tuple[tuple[str, str], ...], offer: int) -> Optional[Upgrade]:
-        node, now = self._node, time.monotonic()
+        node, now = self._node, monotonic()
         with self._lock:
             if self._is_closed or now < node.upgrade_due_at:
                 return None
@@ -230,7 +230,7 @@ class Connection(threading.Thread):
         opened: list[tuple[Any, Stream, float]] = []
 
         def start() -> Any:
-            work, started = Signal(), time.monotonic()
+            work, started = Signal(), monotonic()
             stream = Stream(self._node, work.set)
             call = channel.stream_stream(PIPELINE)(self._requests(stream, work), metadata=headers)
             stream.cancel = call.cancel
@@ -267,19 +267,26 @@ class Connection(threading.Thread):
     def _ending(self, failure: Exception) -> Ending:
         # An RpcError is also the call, so its traceback is a cycle that would keep gRPC running.
         failure.__traceback__ = None
+        if isinstance(failure, TimeoutError):
+            # The node or the link may only be slow.
+            self._handshake_timeout = min(2 * self._handshake_timeout, _HANDSHAKE_TIMEOUT_MAX)
+            return self._transport.ending("Deadline Exceeded", grpc.StatusCode.DEADLINE_EXCEEDED)
         if isinstance(failure, grpc.RpcError):
-            if failure.code() == grpc.StatusCode.DEADLINE_EXCEEDED:
-                # The node or the link may only be slow.
-                self._handshake_timeout = min(2 * self._handshake_timeout, _HANDSHAKE_TIMEOUT_MAX)
             return self._transport.ending(failure.details(), failure.code())
         return Ending(f"invalid response: {failure!r}")
 
 
 def _handshake(channel: Any, metadata: tuple[tuple[str, str], ...], timeout: float) -> Any:
     """Returns the node's first ``ClusterView``."""
-    views = hedged(partial(channel.unary_stream(_WATCH_CLUSTER), b"", metadata=metadata, timeout=timeout))
+    watch, deadline = channel.unary_stream(_WATCH_CLUSTER), monotonic() + timeout
+    views = hedged(lambda: cancelled_after(timeout, watch(b"", metadata=metadata)))
     try:
         view = WatchClusterResponse.FromString(next(views)).view
+    except grpc.RpcError as failure:
+        if monotonic() < deadline:
+            raise
+        failure.__traceback__ = None
+        raise TimeoutError from None
     finally:
         views.cancel()
     if len(view.cluster_id) != 16:

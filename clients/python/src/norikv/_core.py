@@ -3,12 +3,12 @@
 import math
 import os
 import sys
-import time
 import warnings
 from collections.abc import Iterator
 from typing import Any, Optional, Union
 
 from ._arguments import to_flag, to_limit, to_seconds
+from ._clock import monotonic
 from ._cluster_id import parse_cluster_id
 from ._endpoints import Endpoints
 from ._engine import Engine, Sessions, Settings, Timer
@@ -84,7 +84,7 @@ class Core:
 
     def _scope(self, timeout: Optional[Seconds]) -> Scope:
         seconds = self._settings.timeout if timeout is None else to_seconds("timeout", timeout)
-        return Scope(seconds, time.monotonic() + seconds, current_traceparent())
+        return Scope(seconds, monotonic() + seconds, current_traceparent())
 
     def _trying(self, timeout: Optional[Seconds]) -> tuple[Scope, float]:
         """Returns the scope of the requests of ``try_lock``, and the deadline of its caller.

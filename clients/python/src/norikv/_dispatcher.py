@@ -2,7 +2,6 @@
 
 import math
 import threading
-import time
 import zlib
 from collections import OrderedDict
 from collections.abc import Callable, Iterable, Iterator
@@ -11,6 +10,7 @@ from operator import attrgetter
 from typing import Any, Optional
 
 from ._admission import Admission
+from ._clock import monotonic
 from ._cluster_id import is_successor
 from ._errors import NoriError, closed_error, copy_error, error
 from ._foreign_errors import contextmanager
@@ -57,7 +57,7 @@ class Dispatcher:
       exception is an operation that backpressure has left too little time (``ResponseTime``).
     """
 
-    def __init__(self, nodes: Nodes, admission: Admission, clock: Callable[[], float] = time.monotonic) -> None:
+    def __init__(self, nodes: Nodes, admission: Admission, clock: Callable[[], float] = monotonic) -> None:
         self.nodes = nodes
         self.calls: dict[Call, None] = {}
         """All calls that have not ended."""

@@ -1,11 +1,11 @@
 """Encodes operation frames, and matches result frames to their operations."""
 
-import time
 from collections.abc import Iterator, Sequence
 from itertools import repeat
 from typing import Any, Optional
 
 from ._arguments import UINT32_MAX
+from ._clock import wall_time
 from ._errors import NoriError, error
 from ._messages import ERROR_CODES, OperationFrame
 from ._operations import Operation, Outcome, WriteIdentity
@@ -42,7 +42,7 @@ class Frames:
 
     def encode(self, operations: Sequence[Operation], identity: WriteIdentity, now: float) -> bytes:
         """Encodes one frame and records its operations as in flight. A write gets its sequence here."""
-        wall = time.time()
+        wall = wall_time()
         columns = Columns()
         timeouts: list[int] = []
         sequences: list[int] = []

@@ -1,10 +1,10 @@
 """Gives a client's ``scan``, ``count`` and ``get_many`` one instant. clients/views.md has the rules."""
 
-import time
 from collections.abc import Iterator
 from typing import Any, Optional, Union
 
 from ._arguments import STALE, to_flag
+from ._clock import monotonic
 from ._core import Core
 from ._errors import InvalidArgumentError, NoriError, copy_error, error
 from ._operations import Scope
@@ -39,7 +39,7 @@ class _Restarts:
         """Returns the scope of a request in an open snapshot."""
         if self._has_timed_out:
             return scope
-        timeout = (scope.deadline - time.monotonic()) * _FIRST_TIMEOUT_SHARE
+        timeout = (scope.deadline - monotonic()) * _FIRST_TIMEOUT_SHARE
         return scope._replace(timeout=timeout).renewed()
 
     def allows(self, failure: NoriError, was_open: bool) -> bool:
@@ -150,14 +150,14 @@ def get_at_one_instant(client: Core, keys: list[bytes], level: int, scope: Scope
         return read_in_parts(keys, lambda part: send(ViewTxn(reads=part, view=view), restarts.limit(scope)))
 
     while True:
-        opened_at, left = tick(), max(0, scope.deadline - time.monotonic())
+        opened_at, left = tick(), max(0, scope.deadline - monotonic())
         snapshot = yield from open_snapshot(client, scope._replace(timeout=left), b"", level)
         try:
             found = yield from read_in(snapshot.token())
             record(runs_of(client), zip(keys, found), opened_at)
             return found
         except NoriError as failure:
-            if time.monotonic() >= scope.deadline or not restarts.allows(failure, True):
+            if monotonic() >= scope.deadline or not restarts.allows(failure, True):
                 raise
         finally:
             snapshot.close_soon()

@@ -4,10 +4,10 @@ import asyncio
 import logging
 import math
 import threading
-import time
 from collections.abc import Awaitable, Callable, Iterator
 from typing import Any, Literal, Optional
 
+from ._clock import monotonic
 from ._errors import ConditionError, NoriError
 from ._foreign_errors import contextmanager
 from ._lease import Lease
@@ -37,9 +37,9 @@ class _Lost(threading.Event):
         self._lease.end()
 
     def wait(self, timeout: Optional[float] = None) -> bool:
-        deadline = math.inf if timeout is None else time.monotonic() + timeout
+        deadline = math.inf if timeout is None else monotonic() + timeout
         while not wait(self._lease, self.is_set, min(deadline, self._lease.next_check())):
-            if time.monotonic() >= deadline:
+            if monotonic() >= deadline:
                 return self.is_set()
         return True
 

@@ -2,12 +2,12 @@
 
 import os
 import random
-import time
 from collections import OrderedDict
 from collections.abc import Callable, Sequence
 from typing import Any, NamedTuple, Optional
 
 from ._arguments import STALE
+from ._clock import monotonic
 from ._errors import NoriError, error, naming_keys
 from ._rows import Row
 
@@ -52,7 +52,7 @@ class Scope(NamedTuple):
 
     def renewed(self) -> "Scope":
         """Returns the scope of a further page or batch, which has the full timeout."""
-        return self._replace(deadline=time.monotonic() + self.timeout)
+        return self._replace(deadline=monotonic() + self.timeout)
 
 
 class Call:

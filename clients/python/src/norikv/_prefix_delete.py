@@ -1,31 +1,45 @@
-"""The steps of ``delete_prefix``, for both clients."""
+"""The steps of ``delete_prefix`` and ``delete_range``, for both clients."""
 
 from types import TracebackType
-from typing import Optional
+from typing import Any, Optional
 
-from ._arguments import LINEARIZABLE, to_bound, to_flag
+from ._arguments import LINEARIZABLE, OMITTED, missing, to_bound, to_flag
 from ._errors import NoriError, copy_error, error
 from ._foreign_errors import add_note
 from ._messages import ScanRequest
 from ._operations import Call, Scope
 from ._plans import Plan
 from ._requests import Pages
-from ._rows import Delete
+from ._rows import Delete, scan_request
 from ._types import Bytes, Deletion
 
 
+def prefix_to_delete(prefix: Bytes, allows_all: bool) -> Any:
+    request = ScanRequest(prefix=to_bound("prefix", prefix), consistency=LINEARIZABLE)
+    if not to_flag("all", allows_all) and not request.prefix:
+        raise error("INVALID_ARGUMENT", "The prefix is empty; to delete all keys, pass all=True")
+    return request
+
+
+def range_to_delete(prefix: Bytes, start: Optional[Bytes], start_after: Optional[Bytes], end: Optional[Bytes]) -> Any:
+    """An unset variable must not widen the range."""
+    for name, bound in (("prefix", prefix), ("start", start), ("start_after", start_after), ("end", end)):
+        if bound in (None, "", b""):
+            raise missing(name, bound, "For an open end, omit it")
+    if prefix is start is start_after is end is OMITTED:
+        raise error("INVALID_ARGUMENT", "delete_range needs a prefix or a bound. For all keys, use delete_prefix")
+    return scan_request(prefix, start, start_after, end)
+
+
 class PrefixDelete:
-    """Scans the keys of a prefix, and deletes each page as one batch.
+    """Scans the keys of a range, and deletes each page as one batch.
 
     The client runs :meth:`run` inside ``with``, which adds the count to an exception.
     """
 
-    def __init__(self, prefix: Bytes, allows_all: bool, scope: Scope) -> None:
-        request = ScanRequest(
-            prefix=to_bound("prefix", prefix), keys_only=True, for_delete=True, consistency=LINEARIZABLE
-        )
-        if not to_flag("all", allows_all) and not request.prefix:
-            raise error("INVALID_ARGUMENT", "The prefix is empty; to delete all keys, pass all=True")
+    def __init__(self, method: str, request: Any, scope: Scope) -> None:
+        request.keys_only = request.for_delete = True
+        self._method = method
         self._pages = Pages(request, None, scope)
         self._scope = scope
         self._batch: Optional[Call] = None
@@ -54,7 +68,7 @@ class PrefixDelete:
         self, kind: Optional[type[BaseException]], raised: Optional[BaseException], trace: Optional[TracebackType]
     ) -> None:
         is_exact = isinstance(raised, NoriError) and raised.code != "OUTCOME_UNKNOWN"
-        progress = f"delete_prefix stopped after deleting {'' if is_exact else 'at least '}{self.deleted} of the keys"
+        progress = f"{self._method} stopped after deleting {'' if is_exact else 'at least '}{self.deleted} of the keys"
         if isinstance(raised, NoriError):
             failure = copy_error(raised, f"{progress}: ")
             failure.deleted = self.deleted

@@ -12,13 +12,13 @@ import os
 import re
 import sys
 import threading
-import time
 import weakref
 from collections.abc import Callable
 from typing import Optional, Protocol
 
 import grpc
 
+from ._clock import monotonic, sleep
 from ._errors import error
 from ._transport import Ending
 
@@ -59,11 +59,11 @@ class Signal:
 
 def wait_until(condition: Callable[[], bool]) -> bool:
     """Polls for a few seconds at most. Unlike a lock, this works between native threads and greenlets."""
-    deadline, pause = time.monotonic() + _WAIT_MAX, 0.0005
+    deadline, pause = monotonic() + _WAIT_MAX, 0.0005
     while not condition():
-        if time.monotonic() > deadline:
+        if monotonic() > deadline:
             return False
-        time.sleep(pause)
+        sleep(pause)
         pause = min(2 * pause, 0.01)
     return True
 
@@ -169,7 +169,7 @@ class Process:
         if not self._has_used_grpc:
             return
         if not os.path.isdir("/proc/self/task"):
-            time.sleep(_SHUTDOWN_TIME)
+            sleep(_SHUTDOWN_TIME)
         elif not self._is_grpc_shared:
             wait_until(lambda: not _is_grpc_running())
         self._has_used_grpc = self._is_grpc_shared = _is_grpc_running()

@@ -1,7 +1,6 @@
 """The logic of the methods that take several operations or calls, for both clients."""
 
 import contextlib
-import time
 from collections.abc import Callable, Iterable, Sequence
 from typing import Any, Optional, Union
 
@@ -16,6 +15,7 @@ from ._arguments import (
     to_txn_level,
 )
 from ._batch_txn import to_row
+from ._clock import monotonic
 from ._cursors import Position, apply_cursor, encode_cursor
 from ._errors import ConditionError, NoriError, copy_error, error
 from ._operations import Scope, jittered
@@ -203,7 +203,7 @@ class Update:
     def _backoff(self) -> float:
         """Returns the seconds to wait after a conflict."""
         delay = jittered(_UPDATE_DELAY_MIN, _UPDATE_DELAY_MAX, self.reruns.conflicts)
-        if time.monotonic() + delay < self._scope.deadline:
+        if monotonic() + delay < self._scope.deadline:
             return delay
         message = (
             f"update could not finish within {self._scope.timeout:g} s: other writes changed key {quoted(self._key)} "

@@ -5,12 +5,12 @@ clients/views.md has the rules.
 
 import contextlib
 import itertools
-import time
 from collections.abc import Callable, Iterable, Iterator
 from contextvars import ContextVar
 from typing import Any, NamedTuple, Optional
 
 from ._arguments import STALE, to_limit
+from ._clock import monotonic
 from ._errors import NoriError, error
 from ._foreign_errors import contextmanager
 from ._messages import TxnResponse
@@ -32,10 +32,10 @@ class LatestConflict:
         self._hint, self._at = b"", 0.0
 
     def get(self) -> bytes:
-        return self._hint if time.monotonic() - self._at < _CONFLICT_NAMED else b""
+        return self._hint if monotonic() - self._at < _CONFLICT_NAMED else b""
 
     def set(self, hint: bytes) -> None:
-        self._hint, self._at = hint, time.monotonic()
+        self._hint, self._at = hint, monotonic()
 
 
 class _Key(NamedTuple):

@@ -1,11 +1,11 @@
 """Runs the watches, locks and snapshots of one client in one thread."""
 
 import math
-import time
 from collections import deque
 from collections.abc import Callable, Generator
 from typing import Optional
 
+from ._clock import monotonic, wall_time
 from ._errors import NoriError, closed_error, error
 
 Steps = Generator[float, None, None]
@@ -68,7 +68,7 @@ class Scheduler:
     finalizer cannot block the scheduler. Tasks outlive the thread, which is replaced around a fork.
     """
 
-    def __init__(self, clock: Callable[[], float] = time.monotonic) -> None:
+    def __init__(self, clock: Callable[[], float] = monotonic) -> None:
         self.clock = clock
         self.tasks: dict[Task, Steps] = {}
         self.wake_thread: Callable[[], None] = lambda: None
@@ -79,7 +79,7 @@ class Scheduler:
         self._is_closed = False
 
     def wall_clock(self) -> float:
-        return time.time()
+        return wall_time()
 
     def add(self, task: Task) -> None:
         """Starts a task, unless it has been started."""

@@ -3,10 +3,10 @@
 import contextlib
 import math
 import sys
-import time
 from collections.abc import Generator, Iterator
 from typing import Any, Optional, Union
 
+from ._clock import monotonic
 from ._core import Core
 from ._engine import Engine
 from ._errors import NoriError, closed_error, copy_error, error
@@ -137,7 +137,7 @@ class SnapshotView:
     def close(self) -> Plan[None]:
         self.close_soon()
         if not self.lifetime.is_inherited:
-            yield Until(self.lifetime, lambda: self.lifetime.is_ended, time.monotonic() + _CLOSE_TIMEOUT)
+            yield Until(self.lifetime, lambda: self.lifetime.is_ended, monotonic() + _CLOSE_TIMEOUT)
 
 
 def open_snapshot(client: Core, scope: Scope, prefix: bytes, level: int) -> Plan[SnapshotView]:

@@ -7,8 +7,9 @@ import select
 import socket
 import ssl
 import threading
-import time
 from typing import Any, Optional
+
+from ._clock import monotonic
 
 WOULD_BLOCK = (BlockingIOError, ssl.SSLWantReadError, ssl.SSLWantWriteError)
 
@@ -92,7 +93,7 @@ def dial(
     def wait(events: int) -> None:
         while True:
             poller.is_woken = False
-            if (left := deadline - time.monotonic()) <= 0:
+            if (left := deadline - monotonic()) <= 0:
                 raise TimeoutError("no response")
             if poller.wait(connection, events, left):
                 return

@@ -3,7 +3,6 @@
 
 import contextlib
 import threading
-import time
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from types import TracebackType
 from typing import Any, Literal, Optional, Union, cast, overload
@@ -12,6 +11,7 @@ from ._admission import BYTES_MAX, OPERATIONS_MAX
 from ._arguments import OMITTED, to_condition, to_consistency, to_flag, to_json, to_key, to_prefix, to_txn_level
 from ._batch_txn import BatchTxn, needs_txn, to_row
 from ._changes import watch_request
+from ._clock import monotonic, sleep
 from ._core import Core
 from ._endpoints import Endpoints
 from ._engine import join
@@ -21,7 +21,7 @@ from ._lock import Lock
 from ._operations import Call
 from ._options import explained
 from ._plans import Plan, Result, Until
-from ._prefix_delete import PrefixDelete
+from ._prefix_delete import PrefixDelete, prefix_to_delete, range_to_delete
 from ._requests import Pages, Update, check_atomic, check_batch, check_keys, check_results
 from ._reruns import ENCLOSING, record_lock, track
 from ._rows import Delete, Get, Put, Row, scan_request
@@ -298,7 +298,23 @@ class Client(Core):
         ``timeout`` applies to each page and each batch. After an error, its ``deleted`` has the count so far, and
         another call deletes the remaining keys.
         """
-        with PrefixDelete(prefix, all, self._scope(timeout)) as deletion:
+        return self._delete_keys("delete_prefix", prefix_to_delete(prefix, all), timeout)
+
+    @explained
+    def delete_range(
+        self,
+        *,
+        prefix: Bytes = OMITTED,
+        start: Optional[Bytes] = OMITTED,
+        start_after: Optional[Bytes] = OMITTED,
+        end: Optional[Bytes] = OMITTED,
+        timeout: Optional[Seconds] = None,
+    ) -> int:
+        """Like :meth:`delete_prefix`, for the keys of a :meth:`scan`. It refuses a bound that is ``None`` or empty."""
+        return self._delete_keys("delete_range", range_to_delete(prefix, start, start_after, end), timeout)
+
+    def _delete_keys(self, method: str, request: Any, timeout: Optional[Seconds]) -> int:
+        with PrefixDelete(method, request, self._scope(timeout)) as deletion:
             self._drive(deletion.run())
         return deletion.deleted
 
@@ -798,7 +814,7 @@ class Client(Core):
                 elif isinstance(step, Until):
                     wait(*step)
                 elif step:
-                    time.sleep(step)
+                    sleep(step)
         except StopIteration as end:
             return cast(Result, end.value)
         finally:
@@ -812,7 +828,7 @@ class Client(Core):
         own = track(self, call) if ENCLOSING.get() else None
         try:
             engine.submit((call,))
-            if not call.waiter.acquire(timeout=max(0, call.scope.deadline - time.monotonic())):
+            if not call.waiter.acquire(timeout=max(0, call.scope.deadline - monotonic())):
                 engine.dispatcher.withdraw(call)
         except BaseException as interruption:
             self._interrupted(engine, call, interruption)

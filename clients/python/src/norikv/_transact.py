@@ -5,13 +5,13 @@ import inspect
 import os
 import random
 import threading
-import time
 from collections.abc import Callable, Iterable, Iterator
 from concurrent.futures import Future
 from types import AsyncGeneratorType, CoroutineType, GeneratorType
 from typing import Any, Optional, Union, cast, get_args
 
 from ._arguments import LINEARIZABLE, to_flag
+from ._clock import monotonic
 from ._errors import ConflictError, DeadlineExceededError, InvalidArgumentError, NoriError, copy_error, error
 from ._foreign_errors import contextmanager
 from ._increment_result import refuse_if_caused, without_increment_results
@@ -94,11 +94,11 @@ class Transact:
                 # A commit that the deadline interrupts has an unknown outcome, so stop while the outcome is certain.
                 if self.time_left() <= min(4 * self._commit_time, self.scope.timeout / 4):
                     raise self.timed_out(run)
-                sent_at = time.monotonic()
+                sent_at = monotonic()
                 try:
                     yield from run.commit()
                 finally:
-                    self._commit_time = max(self._commit_time, time.monotonic() - sent_at)
+                    self._commit_time = max(self._commit_time, monotonic() - sent_at)
             return True
         except ConflictError as conflict:
             self._conflict, self._contended = conflict.message, run.contended
@@ -121,7 +121,7 @@ class Transact:
         return Committed(result, Versions(run.versions)) if self._with_versions else result
 
     def time_left(self) -> float:
-        return self.scope.deadline - time.monotonic()
+        return self.scope.deadline - monotonic()
 
     def timed_out(self, run: "Run") -> NoriError:
         return self._timeout(None if isinstance(run.failure, ConflictError) else run.failure, bool(run.pending))

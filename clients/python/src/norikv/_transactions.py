@@ -1,10 +1,10 @@
 """The parts of a transaction, its row, and its result."""
 
-import time
 from collections.abc import Iterable
 from typing import Any, Literal, NamedTuple, Optional, Union, cast
 
 from ._arguments import BATCH_BYTES_MAX, OMITTED, to_condition, to_int64, to_key, to_list, to_ms, to_version
+from ._clock import wall_time
 from ._errors import NoriError, error, with_keys
 from ._messages import TxnRequest, TxnResponse
 from ._options import explained
@@ -235,7 +235,7 @@ def _encode_write(write: Write) -> dict[str, Any]:
 def out_of_range(message: str, key: bytes, current: Optional[Version], expires_at: Optional[float]) -> NoriError:
     failure = error("OUT_OF_RANGE", message, key=key, current=current)
     if expires_at is not None:
-        failure.expires_at, failure.retry_after = expires_at, max(0.001, expires_at - time.time())
+        failure.expires_at, failure.retry_after = expires_at, max(0.001, expires_at - wall_time())
     return failure
 
 

@@ -5,7 +5,6 @@ import select
 import signal
 import socket
 import threading
-import time
 from collections import deque
 from collections.abc import Callable
 from typing import Optional
@@ -13,6 +12,7 @@ from urllib.parse import unquote
 
 import grpc
 
+from ._clock import monotonic
 from ._dispatcher import Dispatcher
 from ._endpoints import split_address
 from ._messages import ResultFrame
@@ -129,7 +129,7 @@ class Upgrade(threading.Thread):
                 was_open, self._is_open = self._is_open, False
             is_unwanted = self._poller.is_cancelled or self.stream.node.stream is not self.stream
             if was_open and not self._has_result and (self.has_moved or not is_unwanted):
-                self._node.upgrade_due_at = time.monotonic() + REFUSAL_TIME
+                self._node.upgrade_due_at = monotonic() + REFUSAL_TIME
             self._poller.close()
             if self.has_moved:
                 # The connection's thread may still be reading a gRPC stream that has gone silent.
@@ -144,7 +144,7 @@ class Upgrade(threading.Thread):
         for family, _, _, _, address in socket.getaddrinfo(host, port, type=socket.SOCK_STREAM):
             if self._poller.is_cancelled:
                 return
-            deadline = time.monotonic() + self._transport.upgrade_timeout
+            deadline = monotonic() + self._transport.upgrade_timeout
             try:
                 self._socket = dial(family, address, tls, self._poller, deadline)
                 try:
@@ -175,22 +175,22 @@ class Upgrade(threading.Thread):
                 self._ping()
             events = select.POLLIN if self._send() else select.POLLIN | select.POLLOUT
             # Taken before the wait, so that a pause of this process is not mistaken for the node's silence.
-            now = time.monotonic()
+            now = monotonic()
             if poller.wait(self._socket, events, deadline - now) and (count := self._receive(buffer)):
                 if not self._read(buffer[:count]):
                     return
                 if self._is_open:
-                    deadline, is_overdue = time.monotonic() + KEEPALIVE_TIME, False
+                    deadline, is_overdue = monotonic() + KEEPALIVE_TIME, False
             if now >= deadline:
                 if is_overdue or not self._is_open:
                     raise TimeoutError("no response")
-                deadline, is_overdue = time.monotonic() + KEEPALIVE_TIMEOUT, True
+                deadline, is_overdue = monotonic() + KEEPALIVE_TIMEOUT, True
                 if self._pinged_at is None:
                     self._ping()
 
     def _ping(self) -> None:
         """Only one is in flight, so that each check is timed by the pong of its own ping."""
-        self._pinged_at = time.monotonic()
+        self._pinged_at = monotonic()
         while self._wanted_checks:
             self._checks.append(self._wanted_checks.popleft())
         self._wire.write(PING)
@@ -214,7 +214,7 @@ class Upgrade(threading.Thread):
             except OSError:
                 # Results and the node's reason may have arrived before the failure. Reading will find it too.
                 return True
-            self._sent_at = time.monotonic()
+            self._sent_at = monotonic()
 
     def _receive(self, buffer: memoryview) -> int:
         try:
@@ -241,7 +241,7 @@ class Upgrade(threading.Thread):
         if self._is_carrying and not has_frame:
             self._dispatcher.heard(self.stream)
         # What waits for credit will say the same.
-        if not wire.unsent and (owes_pong or time.monotonic() - self._sent_at >= _SIGN_OF_LIFE):
+        if not wire.unsent and (owes_pong or monotonic() - self._sent_at >= _SIGN_OF_LIFE):
             wire.write(PONG)
         return True
 
@@ -261,7 +261,7 @@ class Upgrade(threading.Thread):
         if not self._is_open:
             # If the stream is replaced before it can move, the next must not ignore its only offer.
             self._node.upgrade_due_at = -math.inf
-        round_trip, checks = time.monotonic() - self._pinged_at, self._checks
+        round_trip, checks = monotonic() - self._pinged_at, self._checks
         self._is_open, self._pinged_at, self._checks = True, None, []
         for on_checked in checks:
             on_checked(self.stream, is_ready, round_trip)

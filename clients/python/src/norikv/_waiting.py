@@ -4,13 +4,13 @@ import asyncio
 import contextlib
 import functools
 import math
-import time
 import weakref
 from collections import deque
 from collections.abc import Callable, Coroutine, Generator
 from typing import Any, Optional, TypeVar
 
 from ._arguments import to_seconds
+from ._clock import call_later, monotonic
 from ._process import Signal
 from ._scheduler import Notifier
 from ._types import Seconds
@@ -19,7 +19,7 @@ Resource = TypeVar("Resource", bound=contextlib.AbstractAsyncContextManager[Any]
 
 
 def deadline_after(timeout: Optional[Seconds]) -> float:
-    return math.inf if timeout is None else time.monotonic() + to_seconds("timeout", timeout)
+    return math.inf if timeout is None else monotonic() + to_seconds("timeout", timeout)
 
 
 def wait(notifier: Notifier, condition: Callable[[], bool], deadline: float = math.inf) -> bool:
@@ -28,7 +28,7 @@ def wait(notifier: Notifier, condition: Callable[[], bool], deadline: float = ma
     try:
         notifier.listeners.add(signal.set)
         while not condition():
-            if (left := deadline - time.monotonic()) <= 0:
+            if (left := deadline - monotonic()) <= 0:
                 return False
             # Python misses a Ctrl-C that arrives just before a thread blocks on a lock, until the thread wakes.
             signal.wait(min(left, 1))
@@ -83,10 +83,10 @@ async def wait_async(notifier: Notifier, condition: Callable[[], bool], deadline
         try:
             if condition():
                 return True
-            if (left := deadline - time.monotonic()) <= 0:
+            if (left := deadline - monotonic()) <= 0:
                 return False
             if left != math.inf:
-                timer = loop.call_later(left, _resolve, future)
+                timer = call_later(loop, left, functools.partial(_resolve, future))
             await future
             if condition():
                 return True
@@ -94,6 +94,11 @@ async def wait_async(notifier: Notifier, condition: Callable[[], bool], deadline
             notifier.listeners.discard(listener)
             if timer is not None:
                 timer.cancel()
+
+
+async def sleep_async(seconds: float) -> None:
+    """0 only lets other tasks run."""
+    await (wait_async(Notifier(), lambda: False, monotonic() + seconds) if seconds else asyncio.sleep(0))
 
 
 class Acquiring(Coroutine[Any, Any, Resource]):

@@ -3,13 +3,13 @@
 import contextlib
 import random
 import threading
-import time
 from collections.abc import Callable
 from typing import Any, Optional
 
 import grpc
 from google.protobuf import any_pb2
 
+from ._clock import monotonic
 from ._dispatcher import Dispatcher
 from ._errors import NoriError, error
 from ._frames import read_error
@@ -105,7 +105,7 @@ class WatchStreams:
 
     def _prepare(self, preparation: Preparation) -> None:
         if not self.addresses():
-            call, ended = Call((), Scope(_CONNECT_WAIT, time.monotonic() + _CONNECT_WAIT, None)), Signal()
+            call, ended = Call((), Scope(_CONNECT_WAIT, monotonic() + _CONNECT_WAIT, None)), Signal()
             call.notify = lambda _: ended.set()
             self._dispatcher.submit((call,))
             ended.wait()

@@ -2,9 +2,9 @@
 
 import copy
 import re
-import time
 from typing import Any, Optional, Union, cast
 
+from ._clock import wall_time
 from ._errors import NoriError, error
 from ._reruns import ClientReads
 from ._rows import Delete, Put, ScanPage
@@ -105,7 +105,7 @@ class Overlay:
 
     def __init__(self, request: Any, buffer: WriteBuffer) -> None:
         self._request = request
-        self._now = time.time()
+        self._now = wall_time()
         self.writes = [
             write
             for write in buffer.all()

@@ -180,9 +180,9 @@ export interface LastWrite {
 }
 
 /** The result of {@link Lsm.getEntry}. */
-export interface FoundEntry {
+export interface FoundEntry<Value = Uint8Array> {
   /** A copy, which may share its buffer with others. It is never in a SharedArrayBuffer. */
-  readonly value: Uint8Array;
+  readonly value: Value;
   /** Absolute expiry in milliseconds; 0: never. */
   readonly expiresAtMs: number;
   /**

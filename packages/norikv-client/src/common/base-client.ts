@@ -3,6 +3,7 @@ import {
   CLIENT_READS,
   checkCall,
   DELETE_PREFIX,
+  DELETE_RANGE,
   GET_MANY,
   LIVE_MAP,
   LOCK,
@@ -14,7 +15,7 @@ import {
 } from './call-options.js';
 import { checkFlag, checkSignal, checkTimeout, toConsistency, toMaxStaleness, toTxnConsistency } from './checks.js';
 import type { ClientScope } from './client-scope.js';
-import { checkDeletePrefix, deleteKeys } from './delete-prefix.js';
+import { checkDeletePrefix, checkDeleteRange, deleteKeys } from './delete-prefix.js';
 import { invalidArgument } from './errors.js';
 import { getAtOneInstant } from './get-many.js';
 import { InstantPages } from './instant-pages.js';
@@ -23,7 +24,7 @@ import { LockAcquisition } from './lock.js';
 import type { LockSession } from './lock-session.js';
 import type { Lock, LockOptions } from './lock-types.js';
 import type { ReadRecorder, Reruns } from './own-writes.js';
-import { checkPrefix } from './range-checks.js';
+import { checkBounds, checkPrefix } from './range-checks.js';
 import { type AnyScan, type AnyScanOptions, RangeReader } from './range-reader.js';
 import type { RecipeClient } from './recipe-client.js';
 import type { RowBuilders } from './rows.js';
@@ -51,6 +52,7 @@ import type {
   Decoded,
   DeleteOptions,
   DeletePrefixOptions,
+  DeleteRangeOptions,
   DeleteResult,
   Format,
   GetManyOptions,
@@ -494,18 +496,39 @@ export abstract class BaseClient {
    *   is the number of keys that were deleted, and another call deletes the rest
    */
   async deletePrefix(prefix: Bytes, options: DeletePrefixOptions = NO_OPTIONS, extra?: never): Promise<number> {
-    const { rows, deletesInFlightMax } = this.#backend;
-    const { all, timeoutMs, signal } = checkCall(options, DELETE_PREFIX, extra);
+    const { rows } = this.#backend;
+    const { all } = checkCall(options, DELETE_PREFIX, extra);
     const bytes = rows.toBytes('prefix', prefix);
     checkDeletePrefix(bytes, all);
-    const range = { ...scanRange({ prefix: bytes, keysOnly: true }, rows.toBytes), forDelete: true };
+    return this.#deleteKeys('deletePrefix', scanRange({ prefix: bytes }, rows.toBytes), options);
+  }
+
+  /**
+   * Like {@link deletePrefix}, for the keys that a scan of this range would yield. It needs a prefix or a bound, and
+   * refuses one that is undefined or empty.
+   */
+  async deleteRange(options: DeleteRangeOptions, extra?: never): Promise<number> {
+    checkDeleteRange(checkCall(options ?? {}, DELETE_RANGE, extra));
+    const range = scanRange(options, this.#backend.rows.toBytes);
+    checkBounds(range, options);
+    return this.#deleteKeys('deleteRange', range, options);
+  }
+
+  #deleteKeys(method: string, selected: ScanRange, { timeoutMs, signal }: OperationOptions): Promise<number> {
+    const range = { ...selected, keysOnly: true, forDelete: true };
     const limits = { total: Number.POSITIVE_INFINITY, page: LIMITS.scanLimitDefault, signal: checkSignal(signal) };
     const keys = iterateScan(
       this.#scanSource(range, { timeoutMs, snapshot: false }),
       range,
       limits,
     ) as AsyncIterable<ScanKey>;
-    return deleteKeys(keys, this.#backend.deleter({ timeoutMs, signal }), deletesInFlightMax, signal);
+    return deleteKeys(
+      method,
+      keys,
+      this.#backend.deleter({ timeoutMs, signal }),
+      this.#backend.deletesInFlightMax,
+      signal,
+    );
   }
 
   #scanSource(range: ScanRange, { timeoutMs, snapshot }: CountOptions): ScanSource {

@@ -77,6 +77,10 @@ export const TX_DELETE = shape('tx.delete(key)', '');
 export const TX_INCREMENT = shape('tx.increment(key, { by: 1 })', 'by min max ttlMs');
 export const TX_TOUCH = shape('tx.touch(key, { ttlMs: 60_000 })', 'ttlMs');
 export const DELETE_PREFIX = shape("deletePrefix('user:', { timeoutMs })", 'all timeoutMs signal');
+export const DELETE_RANGE = shape(
+  "deleteRange({ prefix: 'log:', lt: 'log:2026' })",
+  'prefix gte gt lte lt timeoutMs signal',
+);
 export const BATCH = /* @__PURE__ */ shape(
   "batch([{ type: 'put', key, value, ttlMs }], { atomic: false })",
   'atomic timeoutMs signal',

@@ -2,7 +2,7 @@
 import { LIMITS } from 'norikv-protocol';
 import { checkFlag } from './checks.js';
 import { invalidArgument, NoriError } from './errors.js';
-import type { Bytes, DeleteResult, ScanKey } from './types.js';
+import type { Bytes, DeleteResult, KeyRange, ScanKey } from './types.js';
 
 interface PendingLimits {
   readonly pendingOperationsMax: number;
@@ -23,6 +23,15 @@ export const checkDeletePrefix = (prefix: Bytes, all: boolean | undefined): void
   throw invalidArgument("The prefix is empty. To delete all keys, use deletePrefix('', { all: true })");
 };
 
+/** An unset variable must not widen the range. @throws NoriError `INVALID_ARGUMENT` */
+export const checkDeleteRange = (range: KeyRange): void => {
+  const given = (['prefix', 'gte', 'gt', 'lte', 'lt'] as const).filter((name) => name in range);
+  const unset = given.find((name) => range[name] === undefined || range[name]?.length === 0);
+  if (unset) throw invalidArgument(`${unset} is undefined or empty, so nothing was deleted. For an open end, omit it`);
+  if (given.length === 0)
+    throw invalidArgument('deleteRange needs a prefix or a bound. For all keys, use deletePrefix');
+};
+
 /**
  * Returns the number of keys that existed. Batches overlap, but none starts more than `inFlightMax` keys after the
  * oldest unsettled one: later deletes could otherwise evict the outcome of one that is being retried.
@@ -30,6 +39,7 @@ export const checkDeletePrefix = (prefix: Bytes, all: boolean | undefined): void
  * @throws NoriError with `details.deleted`, once no delete is in flight
  */
 export const deleteKeys = async (
+  method: string,
   keys: AsyncIterable<ScanKey>,
   deleteKey: (key: Uint8Array) => Promise<DeleteResult>,
   inFlightMax: number,
@@ -64,6 +74,6 @@ export const deleteKeys = async (
   if (cause === undefined) return deleted;
   const { code, message, details } = cause;
   const count = `${code === 'OUTCOME_UNKNOWN' ? 'at least ' : ''}${deleted} ${deleted === 1 ? 'key' : 'keys'}`;
-  const text = `deletePrefix stopped after deleting ${count}: ${message}`;
+  const text = `${method} stopped after deleting ${count}: ${message}`;
   throw new NoriError(signal?.aborted ? 'CANCELLED' : code, text, { ...details, deleted }, { cause });
 };

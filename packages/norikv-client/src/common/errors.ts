@@ -42,7 +42,7 @@ export interface NoriErrorDetails {
   readonly results?: readonly (BatchResult | NoriError)[] | undefined;
   /** For a scan that has lost its snapshot: the last key that it delivered. */
   readonly lastKey?: Uint8Array | undefined;
-  /** For `deletePrefix`: the number of keys that it deleted. A lower bound after `OUTCOME_UNKNOWN` and `CANCELLED`. */
+  /** For a delete of many keys: the number deleted. A lower bound after `OUTCOME_UNKNOWN` and `CANCELLED`. */
   readonly deleted?: number | undefined;
 }
 

@@ -28,6 +28,7 @@ export type {
   Decoded,
   DeleteOptions,
   DeletePrefixOptions,
+  DeleteRangeOptions,
   DeleteResult,
   Format,
   FreshnessOptions,

@@ -236,6 +236,9 @@ export interface DeletePrefixOptions {
   readonly signal?: AbortSignal | undefined;
 }
 
+/** The argument of `deleteRange`. */
+export interface DeleteRangeOptions extends KeyRange, Omit<DeletePrefixOptions, 'all'> {}
+
 /** The result of `put`. */
 export interface PutResult {
   readonly version: Version;

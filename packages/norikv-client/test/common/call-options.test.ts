@@ -52,6 +52,7 @@ const CLIENT = {
   transact: last({}, updater),
   snapshot: last(PREFIX),
   deletePrefix: [...last({}, 'k'), [({ prefix, ...options }) => [prefix, options], PREFIX, 'only absent']],
+  deleteRange: [[(options) => [{ prefix: 'k', ...options }], RANGE]],
   watch: last(WATCHED),
   liveMap: last(WATCHED),
   lock: last({}, 'k'),
@@ -219,6 +220,7 @@ test('a version survives its text form', () => {
     expect(parseVersion(formatVersion({ term, index }))).toEqual({ term, index });
   });
   fc.assert(property, { seed: 54 });
+  for (const parsed of [[3, 10], { term: '3', index: '10' }]) expect(formatVersion(parsed)).toBe('3.10');
   expect(parseVersion(' "3.10"\n')).toEqual({ term: 3, index: 10 });
   for (const text of ['', '3', '3.', '-3.1', '3.1.4', '"3.1', '1.9007199254740993', 3.1, undefined]) {
     expect(() => parseVersion(text as string)).toThrow(expect.objectContaining({ code: 'INVALID_ARGUMENT' }));

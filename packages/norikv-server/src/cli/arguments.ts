@@ -110,3 +110,11 @@ export const parseVersion = (option: string, text: string): Version => {
   if (version !== undefined) return version;
   throw usageFailure(`${option}: ${shown(text)} is not allowed; allowed: TERM.INDEX, for example 1.42`);
 };
+
+/** A bound of a range. An empty one, as from an unset variable, must not widen it. */
+export const takeBound =
+  (flag: string) =>
+  (text: string): string => {
+    if (text === '') throw usageFailure(`${flag} is empty; for an open end, omit it`);
+    return takeText(flag)(text);
+  };

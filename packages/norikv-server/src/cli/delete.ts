@@ -2,12 +2,12 @@
 
 import { Command } from 'commander';
 import { systemClock } from 'nori-io';
-import type { NoriClient, NoriError } from 'norikv-client';
+import type { KeyRange, NoriClient, NoriError } from 'norikv-client';
 import { bytesField } from '../adapters/http/bytes-field.js';
 import { formatVersion } from '../adapters/http/version-text.js';
 import { displayKey } from '../domain/display-text.js';
 import { asSentence } from '../domain/punctuation.js';
-import { parseVersion, takePrefix, takeText } from './arguments.js';
+import { parseVersion, takeBound, takePrefix, takeText } from './arguments.js';
 import { isTransient, withRetries } from './bulk.js';
 import { CommandFailure, usageFailure } from './failure.js';
 import { keyCell, writeJson, writeResult } from './output.js';
@@ -17,31 +17,51 @@ import { keyNotFound, refuseWildcard } from './wildcards.js';
 interface DeleteFlags {
   readonly ifVersion?: string;
   readonly prefix?: string;
+  readonly start?: string;
+  readonly after?: string;
+  readonly end?: string;
   readonly all?: true;
   readonly dryRun?: true;
 }
 
+type TextRange = KeyRange & { readonly prefix?: string };
+
 export const deleteCommand = (): Command =>
   new Command('delete')
-    .description('Delete a key (exit code 3 if it does not exist), or all keys with a prefix')
+    .description('Delete a key (exit code 3 if it does not exist), or all keys with a prefix or between bounds')
     .argument('[key]', 'key, 1 to 1024 bytes', takeText('key'))
     .option('--if-version <TERM.INDEX>', 'delete only if the key has this version')
     .option('--prefix <TEXT>', 'delete all keys with this prefix, without confirmation', takePrefix)
+    .option('--start <KEY>', 'delete the keys from this one upwards', takeBound('--start'))
+    .option('--after <KEY>', 'delete the keys above this one', takeBound('--after'))
+    .option('--end <KEY>', 'delete the keys below this one', takeBound('--end'))
     .option('--all', 'delete all keys, without confirmation')
-    .option('--dry-run', 'with --prefix or --all: print the number of keys, the first and the last, and delete nothing')
+    .option('--dry-run', 'for many keys: print the number of keys, the first and the last, and delete nothing')
     .action(async (key: string | undefined, flags: DeleteFlags, command: Command) => {
       const session = sessionOptions(command);
-      const targets = [key, flags.prefix, flags.all].filter((target) => target !== undefined).length;
+      const range = rangeOf(flags);
+      const targets = [key, Object.keys(range)[0], flags.all].filter((target) => target !== undefined).length;
       if (targets === 0) throw usageFailure("missing required argument 'key', or --prefix");
-      if (targets > 1) throw usageFailure('a key, --prefix and --all are mutually exclusive');
+      if (targets > 1)
+        throw usageFailure('a key, --prefix and --all are mutually exclusive. Bounds can narrow only --prefix');
       if (key !== undefined) {
         if (flags.dryRun) throw usageFailure('--dry-run requires --prefix or --all; nothing was deleted');
         await deleteKey(session, key, flags.ifVersion);
         return;
       }
       if (flags.ifVersion !== undefined) throw usageFailure('--if-version requires a key');
-      await (flags.dryRun ? previewKeys : deleteKeys)(session, flags.prefix ?? '');
+      await (flags.dryRun ? previewKeys : deleteKeys)(session, range);
     });
+
+const rangeOf = ({ prefix, start, after, end }: DeleteFlags): TextRange => {
+  if (start && after) throw usageFailure('--start and --after are mutually exclusive');
+  return {
+    ...(prefix && { prefix }),
+    ...(start && { gte: start }),
+    ...(after && { gt: after }),
+    ...(end && { lt: end }),
+  };
+};
 
 const deleteKey = async (session: SessionOptions, key: string, ifVersion: string | undefined): Promise<void> => {
   const condition = ifVersion === undefined ? {} : { ifVersion: parseVersion('--if-version', ifVersion) };
@@ -59,8 +79,8 @@ const deleteKey = async (session: SessionOptions, key: string, ifVersion: string
 };
 
 /** The ends of the range show a prefix that is too short: `t:1` also has `t:10:a`. */
-const previewKeys = async (session: SessionOptions, prefix: string): Promise<void> => {
-  const range = prefix === '' ? {} : { prefix };
+const previewKeys = async (session: SessionOptions, range: TextRange): Promise<void> => {
+  const { prefix = '' } = range;
   const [count, first, last] = await withClient(session, (client) => {
     const end = async (reverse: boolean): Promise<Uint8Array | undefined> => {
       for await (const { key } of client.scan({ ...range, reverse, limit: 1, keysOnly: true })) return key;
@@ -79,13 +99,15 @@ const previewKeys = async (session: SessionOptions, prefix: string): Promise<voi
   });
 };
 
-const deleteKeys = async (session: SessionOptions, prefix: string): Promise<void> => {
+const deleteKeys = async (session: SessionOptions, range: TextRange): Promise<void> => {
+  const { prefix = '' } = range;
   const progress = { deleted: 0 };
   try {
-    await withClient(session, (client) => deleteAll(client, prefix, progress));
+    await withClient(session, (client) => deleteAll(client, range, progress));
   } catch (error) {
     if (error instanceof CommandFailure) throw error;
     const { code, message } = error as { readonly code?: string; readonly message: string };
+    if (code === 'INVALID_ARGUMENT') throw new CommandFailure(code, message);
     const count = `${code === 'OUTCOME_UNKNOWN' ? 'At least ' : ''}${progress.deleted} keys were deleted`;
     throw new CommandFailure(code ?? 'INTERNAL', `${asSentence(message)} ${count}. Run the command again to continue.`);
   }
@@ -98,11 +120,13 @@ const deleteKeys = async (session: SessionOptions, prefix: string): Promise<void
   });
 };
 
-const deleteAll = async (client: NoriClient, prefix: string, progress: { deleted: number }): Promise<void> => {
+const deleteAll = async (client: NoriClient, range: KeyRange, progress: { deleted: number }): Promise<void> => {
   /** Resolves to whether it has finished. After progress it does not throw, which renews the retries. */
   const attempt = async (): Promise<boolean> => {
     try {
-      progress.deleted += await client.deletePrefix(prefix, { all: prefix === '' });
+      progress.deleted += await (Object.keys(range).length > 0
+        ? client.deleteRange(range)
+        : client.deletePrefix('', { all: true }));
       return true;
     } catch (error) {
       const { details, cause } = error as NoriError;

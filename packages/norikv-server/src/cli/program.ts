@@ -8,6 +8,7 @@ import { certCommand } from './cert.js';
 import { checkCommand } from './check.js';
 import { clusterCommand } from './cluster.js';
 import { compactCommand } from './compact.js';
+import { completionCommand } from './completion.js';
 import { configCommand } from './config-print.js';
 import { debugCommand } from './debug.js';
 import { decommissionCommand } from './decommission.js';
@@ -36,42 +37,63 @@ import { usageCommand } from './usage.js';
 import { userCommand } from './user.js';
 import { watchCommand } from './watch.js';
 
+/** The headings of the help, as in docs/cli.md. */
+const HELP_GROUPS = {
+  'Run nodes': 'start cluster config',
+  'Read and write': 'put get delete scan increment touch txn watch lock export import',
+  'Back up and restore': 'backup verify restore recover reinstate prepare-copy',
+  'Handle incidents': 'history undo usage',
+  Monitor: 'status top bench debug',
+  Maintain: 'check compact split replicas leaders decommission',
+  Secure: 'cert key user',
+  'Manage machines': 'prepare deploy rehearse restore-cluster',
+  'Get help': 'completion',
+};
+
+const inHelpGroup = (command: Command): Command => {
+  const [heading] = Object.entries(HELP_GROUPS).find(([, names]) => names.split(' ').includes(command.name()))!;
+  return command.helpGroup(`${heading}:`);
+};
+
 export const buildProgram = (): Command =>
-  rootCommand([
-    ...[startCommand(), clusterCommand()].map(withoutConnection),
-    ...keyCommands(),
-    txnCommand(),
-    watchCommand(),
-    lockCommand(),
-    exportCommand(),
-    importCommand(),
-    backupCommand(),
-    withoutConnection(verifyCommand()),
-    withoutConnection(historyCommand()),
-    undoCommand(),
-    withoutConnection(restoreCommand()),
-    recoverCommand(),
-    reinstateCommand(),
-    withoutConnection(prepareCopyCommand()),
-    statusCommand(),
-    topCommand(),
-    usageCommand(),
-    checkCommand(),
-    compactCommand(),
-    splitCommand(),
-    replicasCommand(),
-    leadersCommand(),
-    decommissionCommand(),
-    userCommand(),
-    benchCommand(),
-    ...[prepareCommand(), deployCommand(), rehearseCommand(), restoreClusterCommand()]
-      .map(refusedOnWindows)
-      .map(withoutConnection),
-    withoutConnection(certCommand()),
-    keyCommand(),
-    withoutConnection(configCommand()),
-    debugCommand(),
-  ]);
+  rootCommand(
+    [
+      ...[startCommand(), clusterCommand()].map(withoutConnection),
+      ...keyCommands(),
+      txnCommand(),
+      watchCommand(),
+      lockCommand(),
+      exportCommand(),
+      importCommand(),
+      backupCommand(),
+      withoutConnection(verifyCommand()),
+      withoutConnection(historyCommand()),
+      undoCommand(),
+      withoutConnection(restoreCommand()),
+      recoverCommand(),
+      reinstateCommand(),
+      withoutConnection(prepareCopyCommand()),
+      statusCommand(),
+      topCommand(),
+      usageCommand(),
+      checkCommand(),
+      compactCommand(),
+      splitCommand(),
+      replicasCommand(),
+      leadersCommand(),
+      decommissionCommand(),
+      userCommand(),
+      benchCommand(),
+      ...[prepareCommand(), deployCommand(), rehearseCommand(), restoreClusterCommand()]
+        .map(refusedOnWindows)
+        .map(withoutConnection),
+      withoutConnection(certCommand()),
+      keyCommand(),
+      withoutConnection(configCommand()),
+      debugCommand(),
+      withoutConnection(completionCommand()),
+    ].map(inHelpGroup),
+  );
 
 /** For the commands that manage production machines, which rely on POSIX file modes and programs. */
 const refusedOnWindows = (command: Command): Command =>

@@ -14,7 +14,7 @@ const EXIT_CODES = `Exit codes:
   5  not authenticated, or not permitted
   6  check: replicas differ
   7  check: not all replicas were checked; compact: old values may remain; undo: a transaction was undone in part
-  8  txn, increment: a condition does not hold, or a counter would leave its range
+  8  a condition does not hold, or a counter would leave its range
   9  watch: the changes since the cursor are no longer available
  10  lock: the lock is held, and the command was not run
  11  lock: the lock was lost, and the command was stopped`;
@@ -26,6 +26,7 @@ export const rootCommand = (commands: readonly Command[]): Command => {
     .version(version, '-V, --version')
     .addHelpText('after', `\n${EXIT_CODES}`);
   for (const command of commands) program.addCommand(command);
+  program.commandsGroup('Get help:').helpCommand(true);
   forEachCommand(program, addFlagRules);
   forEachCommand(program, (command) =>
     command

@@ -15,6 +15,18 @@ const EXCESS_ADVICE: Readonly<Record<string, string>> = {
   recover: 'Name the lost nodes with commas, as in --lost db2,db3.',
 };
 
+/** The commands of other stores. Commander would suggest one that only looks similar. */
+const EQUIVALENTS: ReadonlyMap<string, string> = new Map([
+  ['set', 'put'],
+  ['del', 'delete'],
+  ['rm', 'delete'],
+  ['keys', 'scan --keys-only'],
+  ['list', 'scan'],
+  ['ls', 'scan'],
+  ['incr', 'increment'],
+  ['expire', 'touch'],
+]);
+
 /** Converts a parse error of Commander to a usage error. */
 const describeParseError = (
   error: CommanderError,
@@ -23,6 +35,9 @@ const describeParseError = (
   if (error.code === 'commander.help') {
     return describeFailure(usageFailure('a command is missing; `norikv --help` lists them'));
   }
+  const equivalent = EQUIVALENTS.get(commandName?.toLowerCase() ?? '');
+  if (equivalent !== undefined)
+    return describeFailure(usageFailure(`unknown command '${commandName}'; use \`norikv ${equivalent}\``));
   // Commander would repeat the token.
   if (/^error: unknown option '--token[=']/.test(error.message)) {
     const message = '--token is not an option, because other users could see it; use --token-file or NORIKV_TOKEN';

@@ -7,7 +7,7 @@ import { EntryWriter } from '../adapters/http/entry-writer.js';
 import { formatVersion } from '../adapters/http/version-text.js';
 import { displayKey, displayLine } from '../domain/display-text.js';
 import type { ScanEntry } from '../domain/kv/read.js';
-import { parseInteger, takePrefix, takeText } from './arguments.js';
+import { parseInteger, takeBound, takePrefix, takeText } from './arguments.js';
 import { usageFailure } from './failure.js';
 import { addFreshness, type FreshnessFlags, parseFreshness } from './freshness.js';
 import { bytesCell, exitEarly, formatTable, type OutputFormat, writeOut, writeResult, writeText } from './output.js';
@@ -18,6 +18,7 @@ interface ScanFlags extends FreshnessFlags {
   readonly prefix?: string;
   readonly start?: string;
   readonly after?: string;
+  readonly end?: string;
   readonly limit?: string;
   readonly reverse?: boolean;
   readonly keysOnly?: boolean;
@@ -32,6 +33,7 @@ export const scanCommand = (): Command =>
     .description('List keys in byte order, one key<TAB>value per line')
     .option('--prefix <TEXT>', 'list only keys with this prefix', takePrefix)
     .option('--start <KEY>', 'list only keys from this one upwards, also with --reverse', takeText('--start'))
+    .option('--end <KEY>', 'list only keys below this one, also with --reverse', takeBound('--end'))
     .option('--after <KEY>', 'continue a listing after this key, which was its last', takeText('--after'))
     .option('--limit <N>', 'stop after this many keys')
     .option('--reverse', 'descending order')
@@ -86,13 +88,15 @@ const withStoppableSnapshot: typeof withClient = async (session, use) => {
 };
 
 /** As in the REST API. Beside a prefix an empty key is no bound, for a script's first page. */
-const boundsOf = ({ prefix, start, after, reverse }: ScanFlags): Pick<ScanOptions, 'gt' | 'gte' | 'lt'> => {
+const boundsOf = ({ prefix, start, after, end, reverse }: ScanFlags): Pick<ScanOptions, 'gt' | 'gte' | 'lt'> => {
   if (prefix === undefined && (start === '' || after === ''))
     throw usageFailure(`${start === '' ? '--start' : '--after'} is empty; add --prefix, or omit it`);
   const lower = start ? { gte: start } : {};
-  if (!after) return lower;
-  if (reverse) return { ...lower, lt: after };
-  return start && Buffer.compare(Buffer.from(start), Buffer.from(after)) > 0 ? lower : { gt: after };
+  const upper = end ? { lt: end } : {};
+  const isAbove = (key: string | undefined, other: string | undefined): boolean =>
+    !!key && !!other && Buffer.compare(Buffer.from(key), Buffer.from(other)) > 0;
+  if (!after || (reverse ? isAbove(after, end) : isAbove(start, after))) return { ...lower, ...upper };
+  return reverse ? { ...lower, lt: after } : { gt: after, ...upper };
 };
 
 const countKeys = async (client: NoriClient, { limit, reverse, ...range }: ScanOptions): Promise<number> => {

@@ -56,7 +56,7 @@ export interface ClusterDirectory extends Omit<Layout, 'secure'> {
 const newClusterId = (): string => randomBytes(16).toString('hex');
 
 export const temporaryDirectory = async (wanted: WantedLayout): Promise<ClusterDirectory> => {
-  const { nodes = DEFAULT_NODES, replicationGroups = SHARD_COUNT, secure = false } = wanted;
+  const { nodes = DEFAULT_NODES, replicationGroups = 1, secure = false } = wanted;
   const path = await mkdtemp(join(tmpdir(), 'norikv-test-'));
   const everything = { recursive: true, force: true, maxRetries: 3 };
   const release = (): Promise<void> => rm(path, everything);
@@ -161,7 +161,7 @@ const layoutOf = (path: string, wanted: WantedLayout, stored: DataIdentity | und
   const groups = stored && (stored.groups ?? SHARD_COUNT);
   return {
     nodes: keep('nodes', wanted.nodes, stored?.members?.length) ?? DEFAULT_NODES,
-    replicationGroups: keep('replicationGroups', wanted.replicationGroups, groups) ?? SHARD_COUNT,
+    replicationGroups: keep('replicationGroups', wanted.replicationGroups, groups) ?? 1,
     // An open cluster may become secure, but not the reverse.
     secure: keep('secure', wanted.secure, hasCerts || undefined) ?? true,
   };

@@ -4,6 +4,7 @@ import { inspect } from 'node:util';
 import { optionsProblem } from 'nori-observe/option-names';
 import { type PortReservation, reservePorts } from 'nori-testkit';
 import { NoriClient, type NoriClientOptions } from 'norikv-client';
+import { loadKeyHasher } from 'norikv-protocol';
 import { ZONE_PATTERN } from '../config/settings.js';
 import { SHARD_COUNT } from '../domain/cluster/groups.js';
 import { DEFAULT_LEADER_PLACEMENT, LEADER_PLACEMENTS, type LeaderPlacement } from '../domain/cluster/leader-plan.js';
@@ -37,10 +38,7 @@ export interface TestClusterOptions {
    * `['a', 'a', 'b', 'b', 'c', 'c']` starts six nodes in three zones.
    */
   readonly zones?: readonly string[];
-  /**
-   * The number of Raft groups, 1 to 1,024. Default: 1,024, one per shard. Clusters of `norikv start` have one, or
-   * 24 once they have grown, and need far fewer elections to fail over.
-   */
+  /** The number of Raft groups, 1 to 1,024. Default: 1, as with `norikv start`. A cluster that has grown has 24. */
   readonly replicationGroups?: number;
   /**
    * The setting `leader-placement`. Default: `auto`, with which one of three nodes leads all of up to 128 groups. With
@@ -228,6 +226,33 @@ export class TestCluster {
       tls: certsDir !== undefined && { caFile: join(certsDir, 'ca.crt') },
       token: this.rootToken ?? '',
     };
+  }
+
+  /**
+   * Resolves to the ID of the node that leads a key, such as `n2`. After a fault, it waits for the election. With one
+   * Raft group, that node leads all keys.
+   */
+  async leader(key: string = 'leader'): Promise<string> {
+    this.#assertOpen();
+    const hasher = await loadKeyHasher();
+    for (;;) {
+      // This read waits for a leader, or fails at the client's timeout.
+      await this.client.get(key);
+      for await (const { stores, shardLeaders, shardCount, replicationFactor } of this.client.watchCluster()) {
+        const id = stores[shardLeaders[hasher.shardOf(Buffer.from(key), shardCount)]!]?.nodeId;
+        const index = id === undefined ? -1 : this.#indexOf(id);
+        const { paused, sides } = this.#shared;
+        const peers = sides.filter((side) => side === sides[index]).length;
+        // The client may still name a leader that a fault has just taken.
+        if (
+          this.#nodes[index]?.isRunning &&
+          paused[index] === 0 &&
+          2 * peers > Math.min(replicationFactor, sides.length)
+        )
+          return id!;
+        break;
+      }
+    }
   }
 
   /** Ends a node as SIGKILL would. Its data is kept. */

@@ -94,6 +94,7 @@ test('every way to put can keep the expiry, with the conditions of a put', async
     (value) => put('', value),
     (value) => put('', value, { 'if-match': '*' }),
     (value) => post('/kv/', batch(value)),
+    (value) => post('/kv/?atomic=true', batch(value)),
     (value) => post('/txn', txn(value)),
     (value) => run('put', 'kept', value, '--keep-ttl'),
     (value) => run('txn', txn(value)),
@@ -106,11 +107,10 @@ test('every way to put can keep the expiry, with the conditions of a put', async
   expect(await put('&if_version=1.1')).toMatch(/^412 .*VERSION_MISMATCH/);
   expect(await put('&if_absent=true&if_version=1.1')).toMatch(/^400/);
   expect(await put('&ttl_ms=5')).toMatch(/^400 .*mutually exclusive/);
-  expect(await post('/kv/?atomic=true', batch('x'))).toMatchObject({ message: expect.stringMatching('use /txn') });
   expect(await run('txn', txn('x', { ttlMs: 5 }))).toMatch(/mutually exclusive/);
   expect(await run('txn', txn('x', { keepTtl: 'false' }))).toMatch(/must be true or false/);
   expect(await run('put', 'kept', 'x', '--keep-ttl', '--ttl', '1s')).toMatch(/mutually exclusive/);
-  expect(await state()).toEqual(['way 5', expiry]);
+  expect(await state()).toEqual(['way 6', expiry]);
 });
 
 test('gets return the expiry that a touch sets and removes', async () => {

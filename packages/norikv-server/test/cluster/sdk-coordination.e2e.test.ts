@@ -229,7 +229,6 @@ describe.each(['node', 'web'])('the %s client', (kind) => {
     await put({ ttlMs: 1 }).toThrow('mutually exclusive');
     await put({ keepTtl: 'no' }).toThrow('true or false');
     await put({ keepTtl: undefined, KEEPTTL: true }).toThrow('Did you mean keepTtl');
-    await expect(writer.batch([write])).rejects.toThrow('Use txn');
   });
 
   test('only a watch that asks has expiry events', async () => {

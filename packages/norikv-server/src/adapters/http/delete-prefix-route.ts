@@ -32,6 +32,17 @@ const prefixOf = (search: string): Uint8Array => {
   return prefix;
 };
 
+/** An empty bound, as from an unset variable, must not widen the range. */
+const boundOf = (search: string, name: string): Uint8Array | undefined => {
+  const bound = bytesParameter(search, name);
+  if (bound === undefined && new URLSearchParams(search).has(name))
+    throw invalid(`${name} is empty; for an open end, omit it`);
+  const prefix = Buffer.from(bytesParameter(search, 'prefix') ?? []);
+  if (bound && !prefix.equals(bound.subarray(0, prefix.length)))
+    throw invalid(`${name} must be a whole key, with the prefix`);
+  return bound;
+};
+
 const deleteKeys = async (
   keys: readonly { readonly key: Uint8Array }[],
   operations: SingleOperations,
@@ -53,9 +64,9 @@ export const deletePrefix = async (response: ServerResponse, search: string, con
   await refuseBody(response, context);
   const scan: Omit<ScanQuery, 'deadlineMs'> = {
     prefix: prefixOf(search),
-    start: undefined,
+    start: boundOf(search, 'start'),
     startExclusive: false,
-    end: undefined,
+    end: boundOf(search, 'end'),
     endInclusive: false,
     reverse: false,
     limit: PAGE_KEYS,

@@ -24,7 +24,7 @@ export const KEYS_ROUTE = {
     ...FRESHNESS,
   ],
   POST: ['atomic'],
-  DELETE: ['prefix', 'all'],
+  DELETE: ['prefix', 'all', 'start', 'end'],
 } as const satisfies Methods;
 
 /** `/kv/{key}`. */

@@ -39,6 +39,8 @@ const kindOf = (value: JsonValue): string => {
 const unknownField = (name: string): string => {
   if (name === 'incompleteExport')
     return 'the export that wrote this input has failed; export again, or remove this line';
+  if (name === 'flags')
+    return "unknown field 'flags'; for an export of Consul, rename its value to valueBase64, and remove flags";
   const hint = /ttl|expir/i.test(name)
     ? 'give the expiry as expiresAtMs, in Unix milliseconds'
     : `the fields are ${[...FIELDS].join(', ')}`;
@@ -78,7 +80,10 @@ const readBytes = (
     if (text === undefined) throw new InputError(`${base64Name} is ${kindOf(given)}, but must be a string`, at);
     // jq may round a long integer, or turn 2.10 into 2.1.
     const isExact = typeof given !== 'number' || Number.isSafeInteger(given);
-    const hint = isExact ? `convert it, for example with \`jq -c '.${name} |= tostring'\`` : 'put it in quotes';
+    const jq = `jq -c '(arrays[], objects) | (.${name} | values) |= tostring'`;
+    const hint = isExact
+      ? `convert it with \`${jq}\`, but not with jq before 1.7, which rounds long numbers`
+      : 'put it in quotes';
     throw new InputError(`${name} is ${kindOf(given)}, but must be a string; ${hint}`, at);
   }
   const bytes = text === undefined ? fromBase64(given) : given;
@@ -117,4 +122,12 @@ export const toImportRow = (fields: JsonObject, at: TextPosition, nowMs: number)
     expiresAtMs: readExpiry(fields.get('expiresAtMs') ?? null, nowMs, at),
     line: at.line,
   };
+};
+
+/** The key of a row that may be invalid. */
+export const keyOfRow = (fields: JsonObject): Buffer | undefined => {
+  const text = fields.get('key');
+  const base64 = fields.get('keyBase64');
+  if (typeof text === 'string') return Buffer.from(text);
+  return typeof base64 === 'string' ? fromBase64(base64) : undefined;
 };

@@ -1,4 +1,4 @@
-import { type ImportRow, toImportRow } from './import-row.js';
+import { type ImportRow, keyOfRow, toImportRow } from './import-row.js';
 import { InputDecoder } from './input-decoder.js';
 import { InputError } from './input-error.js';
 import { JsonReader } from './json-reader.js';
@@ -6,15 +6,24 @@ import { JsonReader } from './json-reader.js';
 /**
  * Decodes, parses and validates the input of an import. Yields the rows that each chunk completes.
  * @param chunks each may be reused once the next is requested
- * @throws InputError for the first problem
+ * @param onBadRow takes each row that is valid JSON, but cannot be imported
+ * @throws InputError for the first other problem
  */
 export async function* readRows(
   chunks: AsyncIterable<Uint8Array> | Iterable<Uint8Array>,
   nowMs: number,
+  onBadRow?: (error: InputError, key: Buffer | undefined) => void,
 ): AsyncGenerator<readonly ImportRow[]> {
   const rows: ImportRow[] = [];
   const decoder = new InputDecoder();
-  const reader = new JsonReader((fields, position) => rows.push(toImportRow(fields, position, nowMs)));
+  const reader = new JsonReader((fields, position) => {
+    try {
+      rows.push(toImportRow(fields, position, nowMs));
+    } catch (error) {
+      if (onBadRow === undefined || !(error instanceof InputError)) throw error;
+      onBadRow(error, keyOfRow(fields));
+    }
+  });
   let isBlank = true;
   const read = (chunk: Uint8Array | undefined): ImportRow[] => {
     const { text, problem } = decoder.decode(chunk);

@@ -3,9 +3,10 @@ import type { ImportRow } from '../../backup/transfer/import-row.js';
 import { InputError } from '../../backup/transfer/input-error.js';
 import { readRows } from '../../backup/transfer/read-rows.js';
 import { type PutTarget, RowWriter } from '../../backup/transfer/row-writer.js';
+import { displayKey } from '../../domain/display-text.js';
 import { ProgressLine } from '../backup/progress.js';
-import { CommandFailure } from '../failure.js';
-import { writeResult } from '../output.js';
+import { CommandFailure, describeFailure } from '../failure.js';
+import { writeError, writeResult } from '../output.js';
 import { type SessionOptions, withClient } from '../session.js';
 import { StopSignal } from '../stop-signal.js';
 import { refuseWildcard } from '../wildcards.js';
@@ -14,6 +15,8 @@ import { withOutcome } from './outcome.js';
 
 /** Transient errors end an import when no write has succeeded for so many times `--timeout-ms`. */
 const RETRY_FOR_TIMEOUTS = 6;
+
+const KEY_BYTES_SHOWN = 100;
 
 export interface ImportOptions {
   /** `-` for stdin. */
@@ -111,9 +114,25 @@ class Import {
     const filter = new RowFilter(prefix);
     let written = 0;
     this.#progress.update(() => `Validated ${filter.counts.rows} rows`);
-    for await (const rows of readRows(input.firstPass(isDryRun ? undefined : tempDir), systemClock.now())) {
-      written += filter.select(rows).length;
+    /** Printed once another error follows. The last one ends the command. */
+    let latest: InputError | undefined;
+    const printLatest = (): void => {
+      this.#progress.end();
+      if (latest !== undefined) writeError(describeFailure(this.#failure(latest)).line);
+    };
+    const onBadRow = (error: InputError, key: Buffer | undefined): void => {
+      printLatest();
+      if (key?.length) error.message += ` (key ${displayKey(key.subarray(0, KEY_BYTES_SHOWN))})`;
+      latest = error;
+    };
+    try {
+      for await (const rows of readRows(input.firstPass(isDryRun ? undefined : tempDir), systemClock.now(), onBadRow))
+        written += filter.select(rows).length;
+    } catch (error) {
+      printLatest();
+      throw error;
     }
+    if (latest !== undefined) throw latest;
     return { ...filter.counts, written, existing: 0 };
   }
 

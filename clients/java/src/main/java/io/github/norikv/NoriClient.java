@@ -429,7 +429,22 @@ public final class NoriClient implements AutoCloseable {
   }
 
   private long deleteNonEmptyPrefix(ByteString prefix) {
-    return new PrefixDelete(session, Bytes.prefix(prefix, "call deleteAllKeys()"), consistency, timeoutMs).run();
+    return deleteKeys(ScanRequest.newBuilder().setPrefix(Bytes.prefix(prefix, "call deleteAllKeys()")));
+  }
+
+  /**
+   * Deletes the keys of a scan, in the manner of {@link #deletePrefix(String)}:
+   * {@code db.deleteRange(db.scan().prefix("log:").before("log:2026"))}.
+   *
+   * @param keys a scan with a prefix or a bound, and without a limit
+   * @return the number of keys deleted
+   */
+  public long deleteRange(Scan keys) {
+    return deleteKeys(keys.rangeToDelete());
+  }
+
+  private long deleteKeys(ScanRequest.Builder range) {
+    return new PrefixDelete(session, range, consistency, timeoutMs).run();
   }
 
   /**
@@ -438,7 +453,7 @@ public final class NoriClient implements AutoCloseable {
    * @return the number of keys deleted
    */
   public long deleteAllKeys() {
-    return new PrefixDelete(session, ByteString.EMPTY, consistency, timeoutMs).run();
+    return deleteKeys(ScanRequest.newBuilder());
   }
 
   /**

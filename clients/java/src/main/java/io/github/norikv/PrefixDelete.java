@@ -1,6 +1,5 @@
 package io.github.norikv;
 
-import com.google.protobuf.ByteString;
 import io.github.norikv.NoriException.Code;
 import io.github.norikv.v1.ScanEntry;
 import io.github.norikv.v1.ScanRequest;
@@ -17,12 +16,12 @@ final class PrefixDelete {
   private final ScanRequest.Builder request;
   private long deleted;
 
-  PrefixDelete(Session session, ByteString prefix, Consistency consistency, long timeoutMs) {
-    Request.checkSize("The prefix", prefix.size(), Request.KEY_BYTES_MAX);
+  PrefixDelete(Session session, ScanRequest.Builder range, Consistency consistency, long timeoutMs) {
+    Request.checkSize("The prefix", range.getPrefix().size(), Request.KEY_BYTES_MAX);
     this.session = session;
     this.timeoutMs = timeoutMs;
     // A stale scan would miss keys that were written before the call.
-    request = ScanRequest.newBuilder().setPrefix(prefix).setKeysOnly(true).setForDelete(true).setLimit(BATCH_KEYS)
+    request = range.setKeysOnly(true).setForDelete(true).setLimit(BATCH_KEYS)
         .setConsistency(consistency.notStale().message);
   }
 

@@ -227,6 +227,19 @@ public final class Scan implements Iterable<Entry> {
     return new Scan(sources, traceparent, request, limit, isWanted);
   }
 
+  /** An unset variable must not widen the range. */
+  ScanRequest.Builder rangeToDelete() {
+    ScanBounds.check(request);
+    boolean isAll = request.getPrefix().isEmpty() && !request.hasStart() && !request.hasEnd();
+    if (isAll || request.hasStart() && request.getStart().isEmpty() || limit != Long.MAX_VALUE) {
+      throw NoriException.invalid("deleteRange needs a prefix or a bound, and takes no limit or empty bound");
+    }
+    if (!(sources.get() instanceof ScanSource.Direct)) {
+      throw NoriException.invalid("deleteRange is no part of a snapshot or transaction; pass a scan of the client");
+    }
+    return request.toBuilder().clearMaxStalenessMs();
+  }
+
   private boolean isStale() {
     return request.getConsistency() == Consistency.STALE.message;
   }

@@ -115,7 +115,9 @@ const ENCRYPTING = {
   ...rows('sstable.SSTableWriter', 'create createSync', (name, o) =>
     sstable.SSTableWriter[name]({ ...newTable, ...o }),
   ),
-  ...rows('sstable.SSTableReader', 'open openSync openDeferred', (name, o) => sstable.SSTableReader[name]({ ...newTable, ...o })),
+  ...rows('sstable.SSTableReader', 'open openSync openDeferred', (name, o) =>
+    sstable.SSTableReader[name]({ ...newTable, ...o }),
+  ),
   'sstable.writeTable': (o) => sstable.writeTable({ ...newTable, ...o }, []),
 };
 

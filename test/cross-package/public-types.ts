@@ -13,6 +13,7 @@ import {
   type ScanEntry,
   type ScanKey,
 } from 'norikv-client';
+import { date, integer, keyFormat, tag } from 'norikv-client/keys';
 import type { NoriClient as WebClient } from 'norikv-client/web';
 
 /** Unlike mutual assignability, this also tells `any` from other types. */
@@ -124,3 +125,17 @@ typeOf(lsm.scanSync<number>({ as: 'json' })).is<IterableIterator<[string, number
 typeOf(lsm.keys({ as: 'text' })).is<AsyncIterableIterator<string>>();
 typeOf({} as ReturnType<typeof lsm.scan>).is<AsyncIterableIterator<[Uint8Array, Uint8Array]>>();
 typeOf(await lsm.getJson<number>('key')).is<number | undefined>();
+typeOf(await lsm.get('key')).is<Uint8Array | undefined>();
+typeOf(lsm.getEntry<number>('key', { as: 'json' })?.value).is<number | undefined>();
+
+// A key format knows the types of its parts, and its ranges suit the client and nori-lsm.
+const orders = keyFormat('shop', tag, 'order', date, integer);
+typeOf(orders.parse(orders.key('ann', new Date(), 7))).is<[string, Date, number]>();
+await db.deleteRange(orders.range(['ann'], { before: new Date() }));
+await db.page({ ...orders.range([]), as: 'json' });
+await lsm.deleteRange(orders.range(['ann', new Date()], { to: 7 }));
+// @ts-expect-error the part after the tag is a date
+orders.range(['ann'], { from: 7 });
+// @ts-expect-error a part is missing
+orders.key('ann');
+await db.txn({ checks: [{ key: 'a', version: '3.14' }], writes: [{ type: 'putJson', key: 'a', value: { n: 1 } }] });

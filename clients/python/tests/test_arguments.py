@@ -8,8 +8,6 @@ import unittest
 from datetime import timedelta
 from typing import Any
 
-from fake_node import FakeNode
-
 import norikv
 from norikv import Delete, Put, Version
 from norikv._endpoints import parse_endpoints
@@ -96,8 +94,6 @@ class ArgumentsTest(unittest.TestCase):
         wrong: Any
         for wrong in ("false", Version(1, 1)):
             self.assertRaisesRegex(TypeError, "if_absent must be True or False", Put, "a", "b", if_absent=wrong)
-            with norikv.Client(FakeNode(self).address, lazy=True) as db:
-                self.assertRaisesRegex(TypeError, "atomic must be True or False", db.batch, [], atomic=wrong)
 
     def test_the_cluster_id_may_have_any_case_and_surrounding_space(self) -> None:
         self.assertEqual(norikv.AsyncClient("localhost", cluster_id=f" {'AB' * 16}\n").cluster_id, "ab" * 16)

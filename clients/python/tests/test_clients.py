@@ -123,6 +123,10 @@ class ClientsTest(unittest.TestCase):
         asyncio.run(run())
         self.assertEqual([list(frame.if_absent_rows) for frame in self.node.frames], [[], [], [], [0]])
 
+    def test_atomic_accepts_no_value_that_is_true_by_accident(self) -> None:
+        with norikv.Client(**self.options) as db:
+            self.assertRaisesRegex(TypeError, "atomic must be True or False", db.batch, [], atomic="false")
+
     def test_operations_carry_the_span_of_their_caller(self) -> None:
         with norikv.Client(**self.options) as db:
             with TracerProvider().get_tracer("test").start_as_current_span("request") as span:

@@ -44,13 +44,13 @@ fi
 destination=$(kube get configmap norikv-backup --output 'jsonpath={.data.DESTINATION}')
 
 # The stage is empty, `chosen` after the confirmation, `switch`, or `start`.
-stage='' request='' chosen_s=0 at='' found='' cluster='' old='' members='' plan='' replicas='' was_suspended=''
+stage='' request='' chosen_s=0 at='' found='' cluster='' old='' members='' plan='' replicas='' was_suspended='' advice=''
 template=
-for name in STAGE REQUEST CHOSEN_S AT FOUND CLUSTER OLD MEMBERS REPLICAS WAS_SUSPENDED PLAN; do
+for name in STAGE REQUEST CHOSEN_S AT FOUND CLUSTER OLD MEMBERS REPLICAS WAS_SUSPENDED ADVICE PLAN; do
   template="$template{.data.RESTORE_$name}{\"\\n\"}"
 done
 saved=$(kube get configmap norikv-restore --ignore-not-found --output "jsonpath=$template")
-for name in stage request chosen_s at found cluster old members replicas was_suspended plan; do
+for name in stage request chosen_s at found cluster old members replicas was_suspended advice plan; do
   IFS= read -r "${name?}" || true
 done << EOS
 $saved
@@ -77,6 +77,7 @@ save() {
     --from-literal "RESTORE_OLD=$old" --from-literal "RESTORE_MEMBERS=$members" \
     --from-literal "RESTORE_REPLICAS=$replicas" --from-literal "RESTORE_WAS_SUSPENDED=$was_suspended" \
     --from-literal "RESTORE_PLAN=$plan" --from-literal "RESTORE_DELETES=$deletes" \
+    --from-literal "RESTORE_ADVICE=$advice" \
     --from-literal "RESTORE_RUN=$id" --dry-run=client --output json | kube apply --filename - > /dev/null
   run=$id
 }
@@ -172,7 +173,7 @@ choose() {
   [ -z "$unfinished" ] || fail "A backup job is running: ${unfinished% }. Wait for it, or delete it. $UNCHANGED"
 
   run_job plan || fail "The backup cannot be restored, see above. $UNCHANGED"
-  plan=$(result plan) cluster=$(result clusterId)
+  plan=$(result plan) cluster=$(result clusterId) advice=$(result replicationWarning)
   [ -n "$plan" ] || fail "The log of the job has no plan. $UNCHANGED"
   replaced=${found:-$(result replacesClusterId)} behind=$(result behind) unrelated=$(result unrelated)
   ready=$(ready_pods)
@@ -280,3 +281,4 @@ echo "Each volume that had room keeps its old data in the folder $old. Delete th
 [ -n "$has_backup" ] ||
   fail "${at#*/} is restored as cluster $cluster, but its first backup failed. Fix the cause, and take a backup."
 echo "OK restored ${at#*/} as cluster $cluster"
+[ -z "$advice" ] || echo "$advice"

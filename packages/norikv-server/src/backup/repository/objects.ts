@@ -19,6 +19,21 @@ export const putObject = async (
 export const getObject = (store: ObjectStore, object: StoredObject): Promise<Uint8Array | undefined> =>
   readFile(store, objectName(object.sha256), { offset: 0, bytes: object.bytes + 1 });
 
+/** Like {@link getObject}, but in two ranges. A store that misreads offsets then fails here as it would in a restore. */
+export const getObjectInRanges = async (
+  store: ObjectStore,
+  object: StoredObject,
+  offset: number,
+): Promise<Uint8Array | undefined> => {
+  if (offset === 0) return getObject(store, object);
+  const name = objectName(object.sha256);
+  const [head, tail] = await Promise.all([
+    readFile(store, name, { offset: 0, bytes: offset }),
+    readFile(store, name, { offset, bytes: object.bytes + 1 - offset }),
+  ]);
+  return head && tail && Buffer.concat([head, tail]);
+};
+
 /** The size of each object, by name. */
 export const listObjects = async (store: ObjectStore): Promise<Map<string, number>> => {
   const sizes = new Map<string, number>();

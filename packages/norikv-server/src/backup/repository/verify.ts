@@ -6,7 +6,7 @@ import { checkDigest, decryptGroup, keyOf } from './encrypted-backup.js';
 import { asDamage, DamageError, type ListedBackup, listBackups, summaryOf } from './layout.js';
 import { LogCheck } from './log-check.js';
 import { noRepository, readMarker } from './marker.js';
-import { checkObject, getObject } from './objects.js';
+import { checkObject, getObjectInRanges } from './objects.js';
 import { openPiece } from './piece-reader.js';
 import { inWriteOrder, type Piece, type StoredObject } from './pieces.js';
 import { readAhead } from './read-ahead.js';
@@ -53,7 +53,10 @@ export const verifyRepository = async (store: ObjectStore, options: VerifyOption
   const backups = options.id === undefined ? listing : [backupWithId(store, listing, options.id)];
   const load = async (step: Step) => ({
     step,
-    bytes: step.kind === 'object' ? await getObject(store, step.object).catch(asDamage) : undefined,
+    bytes:
+      step.kind === 'object'
+        ? await getObjectInRanges(store, step.object, step.pieces.at(-1)!.piece.offset).catch(asDamage)
+        : undefined,
   });
   const bytesOf = (step: Step): number => (step.kind === 'object' ? step.object.bytes : 0);
   let readBytes = 0;

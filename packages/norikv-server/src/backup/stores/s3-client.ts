@@ -26,6 +26,11 @@ const MESSAGE_CHARS_MAX = 200;
 const TRANSIENT = /^(RequestTimeout|BadDigest|IncompleteBody|OperationAborted|ConditionalRequestConflict)$/;
 const FULL = /Quota|StorageFull|InsufficientStorage|CapExceeded/;
 const UNTRUSTED = /CERT|UNABLE_TO_VERIFY/;
+const CERTIFICATE_ADVICE: Readonly<Record<string, string>> = {
+  ERR_TLS_CERT_ALTNAME_INVALID: 'In AWS_ENDPOINT_URL, use a name that the certificate has.',
+  CERT_HAS_EXPIRED: "Renew the server's certificate, or correct this machine's clock.",
+  CERT_NOT_YET_VALID: "Correct this machine's clock.",
+};
 
 export interface S3Request {
   readonly method: 'GET' | 'PUT' | 'DELETE';
@@ -71,7 +76,6 @@ export class S3Client {
   readonly #settings: S3Settings;
   readonly #options: S3ClientOptions;
   readonly #transport: typeof http | typeof https;
-  readonly #agent: http.Agent;
   readonly #signingKeys = new Map<string, ArrayBuffer>();
   #hasResponded = false;
   /** Once the endpoint has served a request, a response that is not of S3 comes from a proxy in front of it. */
@@ -83,7 +87,6 @@ export class S3Client {
     this.#settings = settings;
     this.#options = options;
     this.#transport = settings.bucketUrl.startsWith('https:') ? https : http;
-    this.#agent = new this.#transport.Agent({ keepAlive: true, ca: options.ca });
   }
 
   /** @throws BackupError */
@@ -101,7 +104,9 @@ export class S3Client {
         if (failure === undefined) {
           const { 'x-amz-delete-marker': marker, 'x-amz-version-id': version } = response.headers;
           // A bucket whose versioning is suspended gives everything the version `null`.
-          this.isVersioned ||= version === undefined ? marker === 'true' : version !== 'null';
+          // Cloudflare R2 has no versioning, but gives each upload a version.
+          if (request.method !== 'PUT')
+            this.isVersioned ||= version === undefined ? marker === 'true' : version !== 'null';
           this.#hasServed = true;
           return response;
         }
@@ -141,7 +146,8 @@ export class S3Client {
     }).sign();
     const headers = { ...Object.fromEntries(signed.headers), ...(body && { 'content-length': body.length }) };
     const timeout = this.#options.idleTimeoutMs ?? IDLE_TIMEOUT_MS;
-    const request = this.#transport.request(url, { method, headers, agent: this.#agent, timeout });
+    // The global agent keeps connections open, and uses a proxy if Node.js is told to.
+    const request = this.#transport.request(url, { method, headers, ca: this.#options.ca, timeout });
     try {
       return await new Promise<S3Response>((resolve, reject) => {
         request.on('timeout', () => reject(new Error(`no data was transferred for ${timeout / 1000} s`)));
@@ -160,7 +166,7 @@ export class S3Client {
 
   #failureOf({ method, name, expected = [] }: S3Request, { status, headers, body }: S3Response): Failure | undefined {
     // A range of an object can have any content.
-    if (status === 206) return undefined;
+    if (status === 206 || (status === 200 && headers['content-range'] !== undefined)) return undefined;
     const { code, message } = parseError(body);
     const isOk = status >= 200 && status < 300;
     // A server may send its status before it fails, and a proxy may send a page of its own.
@@ -171,7 +177,9 @@ export class S3Client {
         ? body.length > 0
         : /^\s*<(!doctype )?html/i.test(String.fromCharCode(...body.subarray(0, 64))));
     if (isOk && code === '' && !isPage) return undefined;
-    if (expected.includes(status) && (status !== 404 || code === 'NoSuchKey')) return undefined;
+    // Alibaba Cloud OSS sends this code with the status 400.
+    if (expected.includes(code === 'NotImplemented' ? 501 : status) && (status !== 404 || code === 'NoSuchKey'))
+      return undefined;
     const said = printable(`HTTP ${status}${code && ` ${code}`}${message && ` (${asClause(message)})`}`);
     if (status === 507 || FULL.test(code)) {
       return { code: 'DESTINATION_FULL', why: `${said}. Free some space, or raise the quota.`, isTransient: false };
@@ -228,7 +236,7 @@ export class S3Client {
     // The error of several failed addresses has no message.
     const said = `${origin}: ${printable(message || code)}`;
     if (UNTRUSTED.test(code)) {
-      const why = `${said}. Set AWS_CA_BUNDLE to the certificate of the server's CA.`;
+      const why = `${said}. ${CERTIFICATE_ADVICE[code] ?? "Set AWS_CA_BUNDLE to the certificate of the server's CA."}`;
       return { code: 'DESTINATION_DENIED', why, isTransient: false };
     }
     if (code === 'EPROTO' && !this.#hasResponded) {

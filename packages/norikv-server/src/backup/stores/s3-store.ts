@@ -4,7 +4,7 @@ import { S3Client, type S3ClientOptions } from './s3-client.js';
 import type { S3Settings } from './s3-settings.js';
 import { parseListing } from './s3-xml.js';
 
-const STATUS = { partial: 206, notFound: 404, exists: 412, beyondEnd: 416, notImplemented: 501 } as const;
+const STATUS = { partial: 206, refused: 400, notFound: 404, exists: 412, beyondEnd: 416, notImplemented: 501 } as const;
 const UPLOADS_MAX = 3;
 
 export interface S3StoreOptions extends S3ClientOptions {
@@ -50,7 +50,7 @@ export class S3Store implements ObjectStore {
       const headers = { 'if-none-match': '*' };
       const expected = [STATUS.exists, STATUS.notImplemented];
       const { status } = await this.#client.send({ method: 'PUT', name, body: bytes, headers, expected });
-      if (status === STATUS.notImplemented) await this.put(name, bytes);
+      if (status >= STATUS.refused && status !== STATUS.exists) await this.put(name, bytes);
       if (status !== STATUS.exists) return true;
       // An earlier attempt, whose response was lost, may have created it.
       existing = await this.get(name, part);
@@ -62,13 +62,19 @@ export class S3Store implements ObjectStore {
     // A range cannot be empty.
     const headers = part && { range: `bytes=${part.offset}-${part.offset + Math.max(0, part.bytes - 1)}` };
     const expected = [STATUS.notFound, STATUS.beyondEnd];
-    const { status, body } = await this.#client.send({ method: 'GET', name, headers: headers ?? {}, expected });
+    const response = await this.#client.send({ method: 'GET', name, headers: headers ?? {}, expected });
+    const { status, body } = response;
     if (status === STATUS.notFound) return undefined;
     if (status === STATUS.beyondEnd) return new Uint8Array(0);
     this.readBytes += body.length;
     if (part === undefined) return body;
-    const start = status === STATUS.partial ? 0 : part.offset;
-    return body.subarray(start, start + part.bytes);
+    // Some servers send a range with the status 200, and others the whole object.
+    const range = response.headers['content-range'];
+    if (range === undefined && status !== STATUS.partial) return body.subarray(part.offset, part.offset + part.bytes);
+    if (range === undefined || Number(/^bytes[ =](\d+)-/i.exec(range)?.[1]) === part.offset)
+      return body.subarray(0, part.bytes);
+    const message = `Cannot read ${this.location}/${name}: the server has sent another range than the requested one.`;
+    throw new BackupError('DESTINATION_UNAVAILABLE', message);
   }
 
   async *list(prefix: string): AsyncGenerator<ObjectInfo> {

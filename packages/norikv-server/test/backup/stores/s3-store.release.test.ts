@@ -1,8 +1,10 @@
+import { execFileSync } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { type Clock, systemClock } from 'nori-io';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
+import { lacking, runs } from '../../../../../test/support/prerequisites.js';
 import { parseS3Settings } from '../../../src/backup/stores/s3-settings.js';
 import { S3Store, type S3StoreOptions } from '../../../src/backup/stores/s3-store.js';
 import { norikv, withDirectory } from '../../cli/norikv.js';
@@ -72,6 +74,27 @@ describe.skipIf(lacksSeaweedFs())('S3Store on SeaweedFS', () => {
     expect(await store.get('b', { offset: 2, bytes: 3 })).toBeUndefined();
     proxy.faults.push({ status: 200, body: '0123456789' });
     expect(await store.get('a', { offset: 2, bytes: 3 })).toEqual(bytes('234'));
+  });
+
+  test('follows Content-Range whatever the status, and blames the server for another range', async () => {
+    const { store, proxy } = await open();
+    const range = (start: number) => ({
+      status: 200,
+      body: '234',
+      headers: { 'content-range': `bytes ${start}-4/10` },
+    });
+    proxy.faults.push(range(2), range(1));
+    expect(await store.get('a', { offset: 2, bytes: 3 })).toEqual(bytes('234'));
+    await expect(store.get('a', { offset: 2, bytes: 3 })).rejects.toMatchObject({ code: 'DESTINATION_UNAVAILABLE' });
+  });
+
+  test('creates an object on a server that refuses conditions with 400, and ignores the version of an upload', async () => {
+    const { store, proxy } = await open();
+    proxy.faults.push('pass', s3Error(400, 'NotImplemented'));
+    expect([await store.create('a', bytes('a')), await store.get('a')]).toEqual([true, bytes('a')]);
+    proxy.faults.push({ status: 200, headers: { etag: '"1"', 'x-amz-version-id': '7' } });
+    await store.put('b', bytes('b'));
+    expect(store.isVersioned).toBe(false);
   });
 
   test('lists in pages, with a failure between two of them, and only below its own prefix', async () => {
@@ -222,6 +245,18 @@ describe.skipIf(lacksSeaweedFs())('S3Store on SeaweedFS', () => {
     await expect(store.get('a')).rejects.toThrow(/in 4 attempts: http:\/\/127.0.0.1:\d+: connect ECONNREFUSED/);
     expect(delays).toHaveLength(3);
   });
+
+  test.skipIf(lacking(runs('openssl', 'version'), 'install openssl'))('names a certificate for another host', () =>
+    withDirectory(async (dir) => {
+      const request = 'req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=s3 -keyout key -out cert';
+      execFileSync('openssl', request.split(' '), { cwd: dir, stdio: 'ignore' });
+      const [key, cert] = ['key', 'cert'].map((name) => readFileSync(join(dir, name), 'utf8'));
+      const proxy = await startFaultyProxy(server.endpoint, { key: key!, cert: cert! });
+      onTestFinished(proxy.close);
+      const { store } = await open({ variables: variablesFor(proxy.endpoint), options: { ca: cert } });
+      await expect(store.get('a')).rejects.toThrow('use a name that the certificate has');
+    }),
+  );
 
   test('names an https endpoint that has no TLS', async () => {
     const { store } = await open({ variables: { AWS_ENDPOINT_URL_S3: server.endpoint.replace('http', 'https') } });

@@ -68,6 +68,14 @@ func (p *pipeline) dialBeside(ctx context.Context, stream grpc.ClientStream) (*s
 			return nil, problem
 		}
 		config.ServerName, config.NextProtos = cmp.Or(config.ServerName, p.authority()), []string{"http/1.1"}
+		if config.CipherSuites == nil {
+			// gRPC allows only these for TLS 1.2.
+			for _, suite := range tls.CipherSuites() {
+				if !strings.Contains(suite.Name, "_CBC_") {
+					config.CipherSuites = append(config.CipherSuites, suite.ID)
+				}
+			}
+		}
 		if host, _, err := net.SplitHostPort(config.ServerName); err == nil {
 			config.ServerName = host
 		}

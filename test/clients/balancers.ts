@@ -53,8 +53,9 @@ export class TcpBalancer extends Balancer {
   readonly #forgotten = new WeakSet<net.Socket>();
 
   /** Silently drops all further data of the present connections, like a NAT whose entries have expired. */
-  forget(which: 'all' | 'upgraded' = 'all'): void {
-    for (const socket of this.sockets) if (which === 'all' || this.upgraded.has(socket)) this.#forgotten.add(socket);
+  forget(which: 'all' | 'upgraded' | 'grpc' = 'all'): void {
+    for (const socket of this.sockets)
+      if (which === 'all' || this.upgraded.has(socket) === (which === 'upgraded')) this.#forgotten.add(socket);
   }
 
   #accept(near: net.Socket): void {

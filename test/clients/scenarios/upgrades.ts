@@ -88,6 +88,30 @@ export const UPGRADES: readonly Scenario[] = [
     await upgrade(db, balancer);
   }),
 
+  scenario('a get that is lost on gRPC at the move is repeated, although later calls succeed', async (fixture) => {
+    const { cluster, balancer, db } = await fixture.balanced(TcpBalancer);
+    const { open, response } = await heldPut({ cluster, db });
+    await eventually(async () => {
+      await busy(db);
+      expect(cluster.nodes[0]!.carriers.upgrade).toBeGreaterThan(0);
+    });
+    await busy(db);
+    let isLost = true;
+    cluster.script = ({ key }) => (key === 'lost' && isLost ? new Promise(() => {}) : 'serve');
+    // The keepalive would end the connection only after this timeout.
+    const lost = db.send({ op: 'get', key: 'lost', timeoutMs: 6000 });
+    await eventually(() => expect(cluster.attemptsOf('lost')).not.toHaveLength(0));
+    open('serve');
+    await response;
+    await busy(db);
+    isLost = false;
+    balancer.forget('grpc');
+    let isDone = false;
+    void lost.finally(() => (isDone = true));
+    while (!isDone) await busy(db, 1);
+    expectCode(await lost, 'OK');
+  }),
+
   ...Object.entries(REFUSALS).map(([what, onUpgrade]) =>
     scenario(`no call fails or is repeated behind a proxy that ${what}, and the client remembers`, async (fixture) => {
       const { cluster, balancer, db } = await fixture.balanced(TcpBalancer);

@@ -90,9 +90,9 @@ export class Pipeline {
     });
   }
 
-  /** The connection that carries the pipeline, once that is not the gRPC connection. */
+  /** The connection that carries the pipeline, once the gRPC connection owes no result. */
   get upgraded(): Probed | undefined {
-    return this.#carriers.upgraded;
+    return this.#carriers.isGrpcAwaited ? undefined : this.#carriers.upgraded;
   }
 
   /** Sends queued operations until the queue is empty or an in-flight limit is reached. */
@@ -159,7 +159,7 @@ export class Pipeline {
       this.#moveDueMs = nowMs + MOVE_RETRY_MS;
       if (this.inFlight.some(({ kind }) => kind !== OPERATION_KIND.get)) return;
     }
-    this.#carriers.move();
+    this.#carriers.move(this.inFlight.rows > 0);
   }
 
   #hasRoom(): boolean {

@@ -132,7 +132,8 @@ export class KvRoutes {
     }
     setVersion(response, found.version);
     setExpiry(response, found.expiresAtMs);
-    response.setHeader('cache-control', 'no-cache');
+    // After a 304, a cache keeps the headers that the response lacks, such as that of a removed expiry.
+    response.setHeader('cache-control', found.expiresAtMs === 0 ? 'no-cache' : 'no-store');
     const failed = failedHeader(conditions, found.version);
     if (failed === 'If-Match') throw preconditionFailed(failed, found.version);
     if (failed !== undefined) {

@@ -11,7 +11,7 @@ interface Tag {
 /** The value of one header. `*` matches any version. */
 export type Tags = '*' | readonly Tag[];
 
-const LIST = /^(?:(?:W\/)?"[^"]*"\s*(?:,\s*|$))+$/i;
+const LIST = /^[,\s]*(?:(?:W\/)?"[^"]*"\s*(?:,[,\s]*|$))+$/i;
 const TAG = /(W\/)?"([^"]*)"/gi;
 
 /** Parses If-Match or If-None-Match. Returns undefined if the value is malformed. */
@@ -44,5 +44,7 @@ export const failedHeader = (
 };
 
 /** Returns the version if `tags` is a single strong tag that holds one. */
-export const onlyVersion = (tags: Tags): Version | undefined =>
-  tags !== '*' && tags.length === 1 && !tags[0]!.isWeak ? parseVersion(tags[0]!.text) : undefined;
+export const onlyVersion = (tags: Tags): Version | undefined => {
+  const version = tags !== '*' && tags.length === 1 ? parseVersion(tags[0]!.text) : undefined;
+  return names(tags, version, 'strong') ? version : undefined;
+};

@@ -127,7 +127,8 @@ export class PipelineUpgrades implements UpgradeOffers {
     return listener.sockets.size > ACCEPTING_PART * listener.limit ? NO_ROOM : undefined;
   }
 
-  #requestError({ method, url, headers }: IncomingMessage): NodeError | undefined {
+  #requestError({ method, url, headers, httpVersion }: IncomingMessage): NodeError | undefined {
+    if (httpVersion !== '1.1' || headers.host === undefined) return MALFORMED;
     const hasBody = (headers['content-length'] ?? '0') !== '0' || headers['transfer-encoding'] !== undefined;
     if (method !== 'GET' || url !== PIPELINE_PATH || hasBody || headers.origin !== undefined) return MALFORMED;
     const offer = headers[UPGRADE_OFFER_HEADER];
@@ -138,7 +139,12 @@ export class PipelineUpgrades implements UpgradeOffers {
     socket.resume();
     void Promise.resolve(reason).then((error) => {
       const status = ERROR_TABLE[error.code].httpStatus;
-      const lines = formatHeaderLines({ connection: 'close', 'content-length': '0', ...grpcTrailers(error) });
+      const lines = formatHeaderLines({
+        connection: 'close',
+        'content-length': '0',
+        ...(status === 401 && { 'www-authenticate': 'Bearer' }),
+        ...grpcTrailers(error),
+      });
       if (socket.writable) socket.end(`HTTP/1.1 ${status} ${STATUS_CODES[status]}\r\n${lines}\r\n`);
       destroyAfterLinger(socket, this.#deps.clock);
     });

@@ -4,7 +4,7 @@ import type { FeatureLevelStatus, StatusResponse, WorkerStatus } from 'norikv-pr
 import { trimmed } from '../config/text.js';
 import { isInFuture } from '../core/monitoring/backup-checks.js';
 import { describeTolerance } from '../core/monitoring/group-summary.js';
-import { mergeProblems } from '../core/monitoring/merge.js';
+import { isProgress, mergeProblems } from '../core/monitoring/merge.js';
 import { describeOldKey, mergeOldKeys } from '../core/monitoring/old-keys.js';
 import { distinctHosts, hostOf } from '../domain/cluster/hosts.js';
 import { NO_KEY } from '../ports/encryption.js';
@@ -133,10 +133,12 @@ const problemsOf = (results: readonly NodeResult[]): Problem[] => {
 
 const problemsText = (results: readonly NodeResult[]): string =>
   problemsOf(results)
-    .map(({ isCritical, sinceMs, message, advice }) => {
+    .map((problem) => {
+      const { isCritical, sinceMs, message, advice } = problem;
+      const kind = isCritical ? 'CRITICAL' : isProgress(problem) ? 'IN PROGRESS' : 'WARNING';
       const since = new Date(sinceMs).toLocaleTimeString('en-GB');
       const lasted = formatDuration(Math.max(0, Date.now() - sinceMs));
-      return `\n${isCritical ? 'CRITICAL' : 'WARNING'}, since ${since} (${lasted}): ${message}\n  ${advice}\n`;
+      return `\n${kind}, since ${since} (${lasted}): ${message}\n${advice && `  ${advice}\n`}`;
     })
     .join('');
 

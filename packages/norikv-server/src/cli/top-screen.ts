@@ -1,6 +1,6 @@
 // Renders the screen of `norikv top`.
 import { describeAvailability, describeSurvival, rolesOf } from '../core/monitoring/group-summary.js';
-import type { MergedEvent } from '../core/monitoring/merge.js';
+import { isProgress, type MergedEvent } from '../core/monitoring/merge.js';
 import type { ClusterNode, ClusterReport } from '../ports/monitoring.js';
 import { formatTable, singleLine } from './output.js';
 import { formatBytes, formatDuration } from './units.js';
@@ -70,7 +70,13 @@ export const topScreen = (report: ClusterReport, incidents: readonly MergedEvent
   };
   const { problems, nodes, groups } = report;
   const isWell = problems.length === 0 && !nodes.some(({ report: own }) => own?.ready === false);
-  const verdict = isWell ? 'healthy' : problems.some(({ isCritical }) => isCritical) ? 'critical' : 'degraded';
+  const verdict = isWell
+    ? 'healthy'
+    : problems.some(({ isCritical }) => isCritical)
+      ? 'critical'
+      : problems.length > 0 && problems.every(isProgress)
+        ? 'work in progress'
+        : 'degraded';
   const color = isWell ? GREEN : problems.some(({ isCritical }) => isCritical) ? RED : YELLOW;
   const service = describeAvailability(groups);
   const lines = [

@@ -17,7 +17,7 @@ export interface Problem {
   /** When the problem began, in milliseconds since the epoch. */
   readonly sinceMs: number;
   readonly message: string;
-  /** What the operator should do. */
+  /** What the operator should do. Empty for planned work. */
   readonly advice: string;
 }
 
@@ -143,6 +143,8 @@ export interface ReplicationReport extends ReplicationSummary {
   readonly pendingGroups: readonly number[];
   /** The groups whose replica on the member is damaged, halted or diverged. */
   readonly damagedGroups: readonly number[];
+  /** Best first. Absent in release 0.7.0. */
+  readonly leaderZones?: readonly string[];
   /** Absent if it is not known. */
   readonly diskFreeBytes?: number;
 }

@@ -92,7 +92,7 @@ export class NodeHealth {
   readonly #exportHealth: ReturnType<typeof healthGauges>;
   readonly #exportMemory: ReturnType<typeof memoryGauges>;
   readonly #exportCache: ReturnType<typeof cacheMetrics>;
-  /** By code and start time. */
+  /** By code and start time. It keeps some that have ended, because they may return. */
   #loggedProblems: readonly string[] = [];
   #checkBudget: ReturnType<typeof watchBudget> | undefined;
 
@@ -186,7 +186,11 @@ export class NodeHealth {
     for (const { code, sinceMs, message, advice } of problems) {
       if (!this.#loggedProblems.includes(`${code} ${sinceMs}`)) logger.warn({ code }, `${message} ${advice}`);
     }
-    this.#loggedProblems = problems.map(({ code, sinceMs }) => `${code} ${sinceMs}`);
+    const ids = problems.map(({ code, sinceMs }) => `${code} ${sinceMs}`);
+    this.#loggedProblems = [...new Set([...ids, ...this.#loggedProblems])].slice(
+      0,
+      ids.length + LOGGED_PROBLEMS.length,
+    );
   }
 
   /** @param sinceMs older samples and events are omitted */

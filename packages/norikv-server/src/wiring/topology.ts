@@ -65,7 +65,14 @@ export const serveTopology = (node: JoinedNode): Served<TopologyControl> => {
       const { diskBytes, diskFreeBytes } = readDiskSpace(registry);
       const damagedGroups = [...meta.state.groupIds()].filter((group) => opened.log.control(group)?.isDamaged);
       const progress = { epoch: meta.state.epoch, pendingGroups: pendingGroups(facts()), damagedGroups };
-      return { replication: { ...summarize(), ...progress, ...(diskBytes > 0 && { diskFreeBytes }) } };
+      return {
+        replication: {
+          ...summarize(),
+          ...progress,
+          leaderZones: meta.state.topology.leaderZones,
+          ...(diskBytes > 0 && { diskFreeBytes }),
+        },
+      };
     },
   };
 };

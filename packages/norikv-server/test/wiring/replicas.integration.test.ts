@@ -37,7 +37,7 @@ describe('five replicas', () => {
     cluster.kill('n1');
     await cluster.run(10_000);
     expect(cluster.metric('cluster_failure_tolerance')).toEqual([1, 1, 1, 1]);
-    expect(cluster.problems).toMatch(/FEW_COPIES .* still survives 1 node failure/);
+    expect(cluster.problems).toMatch(/FEW_COPIES .* --safe-to-stop/);
     expect(cluster.problems).not.toMatch(/not stop another/);
     const obstaclesToStopN3 = () => {
       const reports = new Map(cluster.running.map((id) => [id, cluster.nodes[id].service.status()]));
@@ -49,7 +49,7 @@ describe('five replicas', () => {
     await cluster.run(10_000);
     await expectService(cluster);
     expect(await cluster.topology()).toMatchObject({ failureTolerance: 0, silentNodes: ['n1', 'n2'] });
-    expect(cluster.problems).toMatch(/FEW_COPIES .* do not stop another node/);
+    expect(cluster.problems).toMatch(/FEW_COPIES .* Do not stop another node/);
     expect(obstaclesToStopN3()).not.toEqual([]);
     cluster.kill('n3');
     await cluster.run(10_000);
@@ -58,10 +58,10 @@ describe('five replicas', () => {
 
   test('are reported only once they vote, and no split is planned for their nodes', async () => {
     const cluster = await raisingSlowly();
-    expect(cluster.problems).toMatch(/REPLICA_BEHIND Node n4 is not yet a voter .* fewer than five voters/);
+    expect(cluster.problems).toMatch(/REPLICA_BEHIND Node n4 is not yet a voter/);
     expect(await cluster.topology()).toMatchObject({ replicationFactor: 5, settledGroups: 0, failureTolerance: 1 });
     expect(await cluster.untilSettled()).toMatchObject({ failureTolerance: 2 });
-    await cluster.run(20_000);
+    await cluster.run(3000);
     expect(cluster.problems).not.toMatch(/SPLIT|REPLICA_BEHIND/);
     await cluster.setReplicas(3);
     await cluster.run(5000);

@@ -8,7 +8,7 @@ import { asSentence } from '../../domain/punctuation.js';
 import { BELOW_BASE_LEVEL } from '../meta/base-level.js';
 import { describeJump, describeSkew } from '../time/clock-reporter.js';
 import { backupConditions } from './backup-checks.js';
-import type { Condition } from './condition.js';
+import type { Condition, ProblemCode } from './condition.js';
 import { connectionConditions } from './connection-checks.js';
 import { isBehind, stopAdvice } from './failure-tolerance.js';
 import { type HealthCounters, type HealthInput, isFailure } from './health-input.js';
@@ -36,6 +36,9 @@ const AHEAD_SECONDS = 5;
 const SUSPECT_CRITICAL_MS = 30_000;
 /** A starting node gossips before it accepts peer connections, and a crashed node is not suspected at once. */
 const DISCONNECTED_MS = 10_000;
+/** A node that was stopped counts as restarting for this long. */
+const RESTART_MS = 60_000;
+const EFFECTS_OF_RESTART: readonly ProblemCode[] = ['NODE_AWAY', 'FEW_COPIES', 'ZONE_AT_RISK', 'LEADER_ZONE_UNMET'];
 const LATE_MS = 100;
 const FREE_SHARE_MIN = 0.1;
 /** A shard is hot if it receives this fraction of the writes and the node's write rate reaches the next limit. */
@@ -53,7 +56,7 @@ const count = (number: number, one: string, many = `${one}s`): string => `${numb
 const nameOf = (memberId: string): string =>
   isMainWorker(memberId) ? `Node ${memberId}` : `Worker ${workerNumberOf(memberId)} of node ${hostOf(memberId)}`;
 const size = (bytes: number): string =>
-  bytes >= 2 ** 30 ? `${(bytes / 2 ** 30).toFixed(1)} GiB` : `${Math.round(bytes / 2 ** 20)} MiB`;
+  bytes >= 2 ** 30 ? `${(bytes / 2 ** 30).toFixed(1)} GiB` : `${Math.ceil(bytes / 2 ** 20)} MiB`;
 
 const nodesDown: Check = ({ nodes, replaceAfterMs }) =>
   hostMembers(nodes)
@@ -66,7 +69,7 @@ const nodesDown: Check = ({ nodes, replaceAfterMs }) =>
       message:
         state === 'left' ? `Node ${nodeId} was stopped and has not restarted.` : `Node ${nodeId} is unreachable.`,
       advice:
-        'Check the process and its host, and restart the node. ' +
+        'Restart the node, and check its host if that fails. ' +
         'If its disk is lost, start it with an empty data directory, or decommission it. ' +
         'If a quorum is lost with it, run norikv recover instead.',
     }));
@@ -118,19 +121,19 @@ const underReplicatedGroups: Check = ({
   const whileAllRun = lacksContact
     ? `${CHECK_CONTACT} ${stopAdvice(failureTolerance)}`
     : 'Replicas are being added. If that takes long, check the disk and the network of the newest nodes.';
-  const whileSomeAreDown =
-    failureTolerance > 0
-      ? `Start or replace the nodes that are down. ${stopAdvice(failureTolerance)}`
-      : 'Start or replace the nodes that are down, and do not stop another node meanwhile.';
+  const whileSomeAreDown = `Start or replace the nodes that are down. ${stopAdvice(failureTolerance)}`;
+  const allRun = nodes.every(({ state }) => state === 'alive');
   return [
     {
       code: 'FEW_COPIES',
-      subject: '',
+      // A node that has just returned is not in contact yet, which is no continuation of its outage.
+      subject: allRun ? 'running' : '',
       isCritical: false,
+      ...(allRun && { plannedMs: lacksContact ? DISCONNECTED_MS : RESTART_MS }),
       message:
         `${count(underReplicated.length, 'Raft group is', 'Raft groups are')} under-replicated, ` +
         `with fewer than ${wanted} live replicas.`,
-      advice: nodes.every(({ state }) => state === 'alive') ? whileAllRun : whileSomeAreDown,
+      advice: allRun ? whileAllRun : whileSomeAreDown,
     },
   ];
 };
@@ -148,7 +151,7 @@ const replicasBehind: Check = (now, before) =>
         subject: nodeId,
         isCritical: isAbandoned || isStalled,
         message:
-          `${nameOf(nodeId)} is ${size(bytes)} behind in the groups that this node leads, ${trend}.` +
+          `${nameOf(nodeId)} is ${bytes > 0 ? `${size(bytes)} ` : ''}behind in the groups that this node leads, ${trend}.` +
           (isPaced ? ' Writes are throttled so that it can catch up.' : ''),
         advice:
           isAbandoned || isStalled
@@ -164,12 +167,8 @@ const votersMissing: Check = (now) =>
       code: 'REPLICA_BEHIND',
       subject: `${nodeId} as a voter`,
       isCritical: false,
-      message:
-        `${nameOf(nodeId)} is not yet a voter in ${count(missingVoters, 'Raft group')} that this node leads. ` +
-        (now.replication.factor > REPLICATION_FACTOR
-          ? 'A group with fewer than five voters cannot tolerate two failures.'
-          : 'A group with fewer than three voters cannot tolerate a failure.'),
-      advice: 'Do not stop a node until the new nodes have received their replicas.',
+      message: `${nameOf(nodeId)} is not yet a voter in ${count(missingVoters, 'Raft group')} that this node leads. It is receiving their data.`,
+      advice: '',
     }));
 
 const copiesTroubled: Check = (now) =>
@@ -190,7 +189,7 @@ const copiesTroubled: Check = (now) =>
         (overruns > 0 ? ' Otherwise reduce the writes, or lower pacing-floor-percent on all nodes.' : ''),
     }));
 
-const writesRefused: Check = ({ refusals, isFenced, replacedBy = [] }) =>
+const writesRefused: Check = ({ refusals, isFenced, replacedBy = [], nodes }) =>
   // A replaced node reports CLUSTER_REPLACED instead.
   (replacedBy.length > 0 ? [] : refusals).map((reason) => ({
     code: 'WRITES_REFUSED',
@@ -201,7 +200,9 @@ const writesRefused: Check = ({ refusals, isFenced, replacedBy = [] }) =>
       ? 'Finish the recovery: when norikv recover has stored its backup, stop this cluster and run norikv restore.'
       : reason === BELOW_BASE_LEVEL
         ? 'Start the remaining nodes with this release. The others wait briefly for them, and then continue.'
-        : 'Other nodes continue to serve the groups that they lead.',
+        : nodes.every(({ state }) => state === 'alive')
+          ? 'Other nodes continue to serve the groups that they lead.'
+          : 'Start the nodes that are down.',
   }));
 
 const lowDiskSpace: Check = ({ isDiskFull, groupCount, replication, measures: { diskBytes, diskFreeBytes } }) => {
@@ -433,5 +434,10 @@ const CHECKS: readonly Check[] = [
 ];
 
 /** Runs every check. */
-export const detectConditions = (now: HealthInput, before: HealthInput): Condition[] =>
-  CHECKS.flatMap((check) => check(now, before));
+export const detectConditions = (now: HealthInput, before: HealthInput): Condition[] => {
+  const away = now.nodes.filter(({ state }) => state !== 'alive');
+  const isRestart = away.length > 0 && away.every(({ state }) => state === 'left');
+  return CHECKS.flatMap((check) => check(now, before)).map((condition) =>
+    isRestart && EFFECTS_OF_RESTART.includes(condition.code) ? { ...condition, plannedMs: RESTART_MS } : condition,
+  );
+};

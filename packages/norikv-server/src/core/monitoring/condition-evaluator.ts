@@ -11,19 +11,10 @@ const WINDOW_MS = 10_000;
 const SAMPLE_INTERVAL_MS = 1000;
 /** How long a condition must last before it is reported. */
 const PENDING_MS = FAILOVER_MS;
-/** How long a condition is still reported after it was last detected. */
-const RESOLVE_MS = 15_000;
-/** These describe which nodes are up or lead, or the phase of a split, so they are listed only while they are true. */
-const CURRENT_ONLY: readonly ProblemCode[] = [
-  'NODE_AWAY',
-  'WORKER_AWAY',
-  'NO_LEADER',
-  'FEW_COPIES',
-  'LEADER_ZONE_UNMET',
-  'SPLIT_PLANNED',
-  'SPLIT_RUNNING',
-  'SPLIT_FAILED',
-];
+/** A condition that returns within this time is the same problem, and is reported again at once. */
+const REMEMBERED_MS = 15_000;
+/** These are rates over the window, so they must also hold since the previous sample. */
+const RATES: readonly ProblemCode[] = ['DISK_SLOW', 'WRITES_STALL', 'OVERLOADED', 'SHARD_HOT', 'REQUESTS_FAIL'];
 /** A node is flapping if it became unreachable this many times within `FLAPS_MS`. */
 const FLAPS = 3;
 const FLAPS_MS = 10 * 60_000;
@@ -41,13 +32,14 @@ interface ActiveCondition {
 /**
  * Turns periodic samples into the list of problems that `/health`, `norikv status` and the dashboard show.
  *
- * Listing whatever the latest sample shows would raise an alarm for every election, and would hide a fault that comes
- * and goes between two polls of `/health`. For example, a group that has no leader in one sample is not reported. A
- * disk that is slow every ten seconds is reported as one problem that lasts.
+ * Listing whatever the latest sample shows would raise an alarm for every election. Listing what has ended would have an
+ * operator act on the past. So each sample runs all checks, and a condition, identified by its code and subject:
  *
- * Each sample runs all checks. A condition is identified by its code and subject. It is reported once its first and
- * latest detections are `PENDING_MS` apart, and dropped `RESOLVE_MS` after the latest. This hysteresis hides one-off
- * spikes and keeps intermittent faults visible. All durations use the monotonic clock.
+ * 1. is reported only while the latest sample shows it, and once its first detection is `PENDING_MS` old;
+ * 2. counts as progress, without advice, for as long as planned work explains it;
+ * 3. keeps its start if it returns within `REMEMBERED_MS`.
+ *
+ * All durations use the monotonic clock.
  */
 export class ConditionEvaluator {
   /** Oldest first. */
@@ -67,8 +59,11 @@ export class ConditionEvaluator {
     this.#input.push(input);
     while (this.#input.length > 2 && atMs - this.#input[1]!.monotonicMs >= WINDOW_MS) this.#input.shift();
     const conditions = [...detectConditions(input, this.#input[0]!), ...this.#flapping(input)];
+    const isRate = ({ code }: Condition): boolean => RATES.includes(code);
+    const recent = conditions.some(isRate) ? detectConditions(input, last ?? input).map(idOf) : [];
     for (const condition of conditions) {
-      const id = `${condition.code} ${condition.subject}`;
+      const id = idOf(condition);
+      if (isRate(condition) && !recent.includes(id)) continue;
       const seen = this.#seen.get(id);
       if (seen === undefined) this.#seen.set(id, { condition, sinceMs: atMs, lastMs: atMs });
       else {
@@ -76,7 +71,7 @@ export class ConditionEvaluator {
         seen.lastMs = atMs;
       }
     }
-    for (const [id, { lastMs }] of this.#seen) if (atMs - lastMs > RESOLVE_MS) this.#seen.delete(id);
+    for (const [id, { lastMs }] of this.#seen) if (atMs - lastMs > REMEMBERED_MS) this.#seen.delete(id);
   }
 
   #flapping({ monotonicMs: atMs, nodes }: HealthInput): Condition[] {
@@ -102,8 +97,7 @@ export class ConditionEvaluator {
   get problems(): Problem[] {
     const latestMs = this.#input.at(-1)?.monotonicMs;
     const reported = [...this.#seen.values()].filter(
-      ({ condition, sinceMs, lastMs }) =>
-        lastMs - sinceMs >= PENDING_MS && (lastMs === latestMs || !CURRENT_ONLY.includes(condition.code)),
+      ({ sinceMs, lastMs }) => lastMs - sinceMs >= PENDING_MS && lastMs === latestMs,
     );
     const flapping = new Set(
       reported.flatMap(({ condition }) => (condition.code === 'NODE_FLAPS' ? [condition.subject] : [])),
@@ -113,16 +107,17 @@ export class ConditionEvaluator {
       .filter(
         ({ condition }) => condition.isCritical || condition.code !== 'NODE_AWAY' || !flapping.has(condition.subject),
       )
-      .map(({ condition: { code, isCritical, criticalAfterMs, message, advice }, sinceMs, lastMs }) => ({
-        code,
-        isCritical: isCritical || lastMs - sinceMs >= (criticalAfterMs ?? Number.POSITIVE_INFINITY),
-        message,
-        advice: lastMs === latestMs ? advice : `This node no longer detects it. If it returns: ${advice}`,
-        sinceMs: Math.round(sinceMs + this.#wallOffsetMs),
-      }))
+      .map(({ condition, sinceMs, lastMs }) => {
+        const { code, message, criticalAfterMs = Number.POSITIVE_INFINITY, plannedMs = 0 } = condition;
+        const isCritical = condition.isCritical || lastMs - sinceMs >= criticalAfterMs;
+        const advice = isCritical || lastMs - sinceMs >= plannedMs ? condition.advice : '';
+        return { code, isCritical, message, advice, sinceMs: Math.round(sinceMs + this.#wallOffsetMs) };
+      })
       .sort((a, b) => Number(b.isCritical) - Number(a.isCritical) || a.sinceMs - b.sinceMs);
   }
 }
+
+const idOf = ({ code, subject }: Condition): string => `${code} ${subject}`;
 
 const flaps = (nodeId: string, times: number): Condition => ({
   code: 'NODE_FLAPS',

@@ -70,7 +70,9 @@ export interface Condition {
   readonly isCritical: boolean;
   /** The condition becomes critical after lasting this long. */
   readonly criticalAfterMs?: number;
+  /** For this long, the condition is the expected effect of planned work, and gets no advice. */
+  readonly plannedMs?: number;
   readonly message: string;
-  /** What the operator should do. */
+  /** What the operator should do. Empty for planned work. */
   readonly advice: string;
 }

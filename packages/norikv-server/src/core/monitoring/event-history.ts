@@ -1,6 +1,7 @@
 import type { VizEvent } from 'nori-observe';
 import { META_GROUP } from '../../domain/cluster/groups.js';
 import type { HistoryEntry, Problem } from '../../ports/monitoring.js';
+import { isProgress } from './merge.js';
 
 const KEPT_MS = 3_600_000;
 const KEPT_MAX = 1000;
@@ -26,7 +27,7 @@ interface EventRule {
   readonly ms?: number;
   /** The number of occurrences that the event stands for. Default: 1. */
   readonly times?: number;
-  /** The events of one Raft group count once. */
+  /** An entry counts each Raft group once. A second event of a group begins a new entry, which keeps the order. */
   readonly group?: number;
   readonly message: (tally: Readonly<Tally>) => string;
 }
@@ -51,7 +52,7 @@ const RETURNS = {
 /** The meta group has its own entry, so that a count never exceeds the number of groups that the dashboard shows. */
 const ofGroup = (action: string, group: number): EventRule =>
   group === META_GROUP
-    ? { kind: `${action} meta`, isBad: false, message: () => `${action} the meta group.` }
+    ? { kind: `${action} meta`, isBad: false, group, message: () => `${action} the meta group.` }
     : { kind: action, isBad: false, group, message: ({ count }) => `${action} ${groups(count)}.` };
 
 const ruleFor = (event: VizEvent): EventRule | undefined => {
@@ -130,17 +131,19 @@ const ruleFor = (event: VizEvent): EventRule | undefined => {
 export class EventHistory {
   /** Oldest first. */
   #kept: Entry[] = [];
-  /** The entries of ongoing problems, by code and start time. */
-  #lasting = new Map<string, Entry>();
+  #wasReady = false;
   #lastId = 0;
 
   record(event: VizEvent): void {
+    this.#wasReady ||= event.type === 'node.ready';
+    // To a starting node, every member is new.
+    if (event.type === 'swim.alive' && event.reason === 'joined' && !this.#wasReady) return;
     const rule = ruleFor(event);
     if (rule === undefined) return;
     const { atMs, type: code } = event;
     const { kind, withinMs = COUNTED_MS, isBad, ms = 0, times: more = 1, group, message } = rule;
     const before = this.#kept.findLast((kept) => kept.kind === kind);
-    const isRepeat = before !== undefined && atMs - before.incident.lastMs < withinMs;
+    const isRepeat = before !== undefined && atMs - before.incident.lastMs < withinMs && !before.groups?.has(group!);
     const kept = isRepeat ? before : this.#add(kind, { code, atMs, lastMs: atMs, isBad, message: '' });
     if (group !== undefined) kept.groups = (kept.groups ?? new Set<number>()).add(group);
     kept.count = kept.groups?.size ?? kept.count + more;
@@ -151,16 +154,23 @@ export class EventHistory {
 
   /** Records the current problems. A problem's entry is extended for as long as the problem is reported. */
   recordProblems(problems: readonly Problem[], nowMs: number): void {
-    const lasting = new Map<string, Entry>();
-    for (const { code, sinceMs, message } of problems) {
+    const lasting = new Set<string>();
+    for (const problem of problems) {
+      const { code, sinceMs, message } = problem;
       let id = `${code} ${sinceMs}`;
       // Problems of several groups or nodes can begin with the same sample.
       while (lasting.has(id)) id += '+';
-      const kept = this.#lasting.get(id) ?? this.#add(id, { code, atMs: sinceMs, lastMs: nowMs, isBad: true, message });
-      kept.incident = { ...kept.incident, lastMs: nowMs, message };
-      lasting.set(id, kept);
+      const kept =
+        this.#kept.findLast(({ kind }) => kind === id) ??
+        this.#add(id, { code, atMs: sinceMs, lastMs: nowMs, isBad: false, message });
+      kept.incident = { ...kept.incident, lastMs: nowMs, isBad: kept.incident.isBad || !isProgress(problem), message };
+      lasting.add(id);
     }
-    this.#lasting = lasting;
+  }
+
+  /** Records a change of the cluster's settings. */
+  recordChange(message: string, atMs: number): void {
+    this.#add(message, { code: 'cluster.changed', atMs, lastMs: atMs, isBad: false, message });
   }
 
   #add(kind: string, incident: Omit<HistoryEntry, 'id'>): Entry {

@@ -6,7 +6,6 @@ import type { MetaState } from '../../domain/cluster/meta-state.js';
 import type { GroupControl } from '../../ports/group-control.js';
 import type { PeerLag } from '../../ports/replicated-log.js';
 import type { GroupContact } from './contact-map.js';
-import { describeTolerance } from './group-summary.js';
 
 /** Less than this is ordinary replication delay under load. */
 const BEHIND_BYTES = 16 * 2 ** 20;
@@ -76,8 +75,6 @@ export const pendingGroups = (facts: ToleranceFacts): GroupId[] =>
     return !allVote || votersOutgoing.length > 0;
   });
 
-/** The advice of a problem that concerns one node. */
+/** The advice of a problem that concerns one node. Only the cluster's summary says how many failures it survives. */
 export const stopAdvice = (tolerance = 0): string =>
-  tolerance > 0
-    ? `The cluster still ${describeTolerance(tolerance)}. Ask norikv status --safe-to-stop before you stop a node.`
-    : 'Do not stop another node meanwhile.';
+  tolerance > 0 ? 'Ask norikv status --safe-to-stop before you stop a node.' : 'Do not stop another node meanwhile.';

@@ -5,8 +5,15 @@ import type { ClusterReport, HistoryEntry, Problem } from '../../ports/monitorin
 export const withNodeId = (message: string, nodeId: string): string =>
   message.replaceAll('This node', `Node ${nodeId}`).replaceAll('this node', `node ${nodeId}`);
 
+/** Whether it describes planned work, not a fault. The advice of a split has its progress and the way to cancel it. */
+export const isProgress = ({ code, advice }: Pick<Problem, 'code' | 'advice'>): boolean =>
+  advice === '' || code === 'SPLIT_PLANNED' || code === 'SPLIT_RUNNING';
+
 const bySeverity = (a: Problem, b: Problem): number =>
-  Number(b.isCritical) - Number(a.isCritical) || a.sinceMs - b.sinceMs || (a.message <= b.message ? -1 : 1);
+  Number(b.isCritical) - Number(a.isCritical) ||
+  Number(isProgress(a)) - Number(isProgress(b)) ||
+  a.sinceMs - b.sinceMs ||
+  (a.message <= b.message ? -1 : 1);
 
 /** Removes duplicates, and sorts critical problems first, then oldest first. @param found problems by node ID */
 export const mergeProblems = (found: Iterable<readonly [string, readonly Problem[]]>): Problem[] => {
@@ -63,6 +70,8 @@ export interface MergedEvent extends HistoryEntry {
 
 /** Identical messages from different nodes within this time describe the same event. */
 const SAME_EVENT_MS = 5000;
+/** These messages are about the node that reports them. */
+const OWN_EVENTS = /^(raft|node)\./;
 
 /** Merges the event histories of all nodes into one timeline, with one line for an event that several nodes saw. */
 export class MergedEvents {
@@ -82,14 +91,15 @@ export class MergedEvents {
     const entries: MergedEvent[] = [];
     const latest = new Map<string, number>();
     for (const { nodeId, incident } of [...this.#entries.values()].sort((a, b) => a.incident.atMs - b.incident.atMs)) {
-      const at = latest.get(incident.message);
+      const topic = OWN_EVENTS.test(incident.code ?? '') ? `${nodeId} ${incident.message}` : incident.message;
+      const at = latest.get(topic);
       const before = at === undefined ? undefined : entries[at]!;
       // Further workers have negative IDs, and repeat what their main worker saw.
       const isWitness = !before?.nodeIds.includes(nodeId) || incident.id < 0 || before.id < 0;
       if (before !== undefined && isWitness && incident.atMs - before.atMs < SAME_EVENT_MS) {
         const lastMs = Math.max(before.lastMs, incident.lastMs);
         entries[at!] = { ...before, lastMs, nodeIds: [...new Set([...before.nodeIds, nodeId])].sort() };
-      } else latest.set(incident.message, entries.push({ ...incident, nodeIds: [nodeId] }) - 1);
+      } else latest.set(topic, entries.push({ ...incident, nodeIds: [nodeId] }) - 1);
     }
     return entries.reverse();
   }

@@ -23,6 +23,11 @@ const hottest = (now: Readonly<Float64Array>, before: Readonly<Float64Array>, se
   return rates.sort(([, a], [, b]) => b - a).slice(0, HOT_SHARDS_MAX);
 };
 
+const settingsOf = ({ replication, leadership }: HealthInput): string[] => [
+  `The replication factor was set to ${replication.factor}.`,
+  `The leader zones were set to ${leadership!.zones.join(', ') || 'none'}.`,
+];
+
 /**
  * The monitoring state of one node: health problems, an hour of metric samples, and an hour of events. The node feeds
  * it a sample about every two seconds and every event as it occurs. Everything is kept in memory only.
@@ -45,6 +50,11 @@ export class NodeMonitor {
         last.measures.writes,
         (input.monotonicMs - last.monotonicMs) / 1000,
       );
+    }
+    if (last?.leadership !== undefined && input.leadership !== undefined) {
+      const before = settingsOf(last);
+      for (const setting of settingsOf(input))
+        if (!before.includes(setting)) this.#events.recordChange(setting, input.atMs);
     }
     this.#last = input;
   }

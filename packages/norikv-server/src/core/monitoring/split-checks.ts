@@ -14,6 +14,9 @@ const LARGE_BYTES = 10 * GIB;
 /** At this multiple of the room for the copy, the data can still grow by about a quarter. */
 const ROOM_MARGIN = 1.5;
 
+const RUNNING_SHARE = 0.8;
+const GETS_PER_MS_MIN = 2;
+
 const COST =
   'It needs disk space for a second copy, pauses requests for some seconds, makes transactions over several keys ' +
   'two to three times as costly, and cannot be undone.';
@@ -38,7 +41,8 @@ const ofPhase = (split: SplitStatus, roomBytes: number, replicationFactor: numbe
     const message = `The cluster has grown, and will split its Raft group into ${groups} by itself.`;
     const five =
       replicationFactor > REPLICATION_FACTOR ? '' : 'If the nodes are for five replicas, run norikv replicas 5. ';
-    const advice = `The split begins ${startOf(split, replicationFactor)}. ${waits}${COST} ${roomOf(roomBytes)}To begin now, run norikv split. ${five}${KEEP}`;
+    const advice =
+      `${five}To split now, run norikv split. ${KEEP} Otherwise the split begins ${startOf(split, replicationFactor)}. ${waits}${COST} ${roomOf(roomBytes)}`.trimEnd();
     return warning('SPLIT_PLANNED', '', message, advice);
   }
   if (phase === 'copying') {
@@ -66,7 +70,9 @@ const outgrown = ({ nodes, replication, split, measures }: HealthInput): Conditi
   const large = 'The only Raft group has more than 10 GiB, which a repair or a new node copies in one piece.';
   const lacksRoom = diskFreeBytes < roomBytes;
   const room = `The disk of this node ${lacksRoom ? 'lacks' : 'will soon lack'} room for the copy that a split needs.`;
-  const inTime = lacksRoom ? `Make ${(roomBytes / GIB).toFixed(1)} GiB free. Then` : 'To split while there is room';
+  const inTime = lacksRoom
+    ? `Make ${(Math.ceil((10 * roomBytes) / GIB) / 10).toFixed(1)} GiB free. Then`
+    : 'To split while there is room';
   return [
     ...(isIdle ? advise('members', idle, 'To use all members') : []),
     ...(replicaBytes > LARGE_BYTES ? advise('size', large, 'To divide it') : []),
@@ -78,6 +84,13 @@ const outgrown = ({ nodes, replication, split, measures }: HealthInput): Conditi
 const saturatedByGets = (now: HealthInput, before: HealthInput): Condition[] => {
   const { leads, gets, needsForce } = now.split!;
   if (!leads || before.split === undefined || !isSaturated(now, before)) return [];
+  // On a starved host the event loop is busy too, but the process gets little CPU time, and serves few gets.
+  const ms = now.monotonicMs - before.monotonicMs;
+  if (
+    now.cpu!.processMs - before.cpu!.processMs < RUNNING_SHARE * ms ||
+    gets - before.split.gets < GETS_PER_MS_MIN * ms
+  )
+    return [];
   const responses = ({ measures }: HealthInput): number => [...measures.responses.values()].reduce((a, b) => a + b, 0);
   if (2 * (gets - before.split.gets) <= responses(now) - responses(before)) return [];
   const command = `norikv split${needsForce ? ' --force' : ''}`;

@@ -38,7 +38,7 @@ export const shardBounds = (groupOfShard: Readonly<Uint16Array>, isSelected: (gr
 };
 
 /** Whether a member reports that it does not vote for a shard. A node is ready while it receives replicas. */
-const isLearner = (status: MemberStatus | undefined, shard: number): boolean =>
+export const isLearner = (status: MemberStatus | undefined, shard: number): boolean =>
   status?.votingShards !== undefined && status.votingShards.findLastIndex((bound) => bound <= shard) % 2 !== 0;
 
 /** Why stopping the node with all its workers would make data unavailable, as sentences. Empty: it is safe to stop. */

@@ -114,7 +114,10 @@ export class SplitScheduler extends PeriodicTask {
     if (control.recorded?.phase === 'copying') this.#progress = (await control.progress()).split;
     if (!this.#sample()) return;
     const mayBeginNow = this.#isDue && this.#obstacle === '';
-    if (!mayBeginNow && clock.monotonic() - this.#inspectedMs < this.#waitMs / INSPECTIONS_PER_WAIT) return;
+    // Health reports what an inspection has found, so that must not outlast its cause.
+    const hasFinding = this.#obstacle !== '' || this.#unready.length > 0;
+    if (!mayBeginNow && !hasFinding && clock.monotonic() - this.#inspectedMs < this.#waitMs / INSPECTIONS_PER_WAIT)
+      return;
     const { obstacle, reports } = await control.inspect();
     this.#inspectedMs = clock.monotonic();
     this.#obstacle = obstacle;

@@ -94,19 +94,27 @@ test('reports a dead node from the time it went down, and ignores a brief outage
       isCritical: true,
       sinceMs: 10_000,
       message: expect.stringContaining('n3'),
-      advice: expect.stringContaining('restart the node'),
+      advice: expect.stringContaining('Restart the node'),
     },
     { code: 'FEW_COPIES', isCritical: false },
   ]);
   expect(codesOf(60, (s) => (s === 10 ? clusterOf(['alive', 'dead', 'alive']) : THREE))).toEqual([]);
 });
 
-test('a problem that has ended says so while it stays listed', () => {
-  const adviceAfter = (seconds: number) =>
-    diagnose(seconds, (second) => (second < 10 ? { measures: { diskFreeBytes: 4e9 } } : {}))[0]?.advice;
-  expect(adviceAfter(10)).toMatch(/^Free disk space/);
-  expect(adviceAfter(11)).toMatch(/^This node no longer detects it\. If it returns: Free disk space/);
-  expect(adviceAfter(30)).toBeUndefined();
+test.each([
+  ['a state', (s) => ({ diskFreeBytes: s < 10 ? 4e9 : 60e9 })],
+  ['a rate', (s) => ({ stalls: Math.min(s, 9) })],
+])('%s that has ended is gone with the next sample', (_, measuresAt) => {
+  const countAfter = (seconds: number) => diagnose(seconds, (s) => ({ measures: measuresAt(s) })).length;
+  expect([10, 11].map(countAfter)).toEqual([1, 0]);
+});
+
+test('a stopped node is progress for a minute, and a crashed one is not', () => {
+  const adviceOf = (seconds, state) =>
+    diagnose(seconds, () => clusterOf(['alive', 'alive', state])).map(({ advice }) => advice !== '');
+  expect([adviceOf(20, 'left'), adviceOf(70, 'left'), adviceOf(20, 'dead')].join(' ')).toBe(
+    'false,false true,true true,true',
+  );
 });
 
 test.each([

@@ -90,18 +90,26 @@ test('merges repeated events and omits routine ones', () => {
   expect(events.since(4000)).toEqual(events.since(0).slice(2, 4));
 });
 
-test('counts each Raft group of an event once, and the meta group apart', () => {
+test('lists a second event of a Raft group, and the meta group, apart', () => {
   const events = new EventHistory();
   for (const [at, group] of [0, 1, 1].entries()) events.record(became(1000 + at, group));
   expect(events.since(0).map(({ message }) => message)).toEqual([
     'Became leader of the meta group.',
     'Became leader of 1 Raft group.',
+    'Became leader of 1 Raft group.',
   ]);
+});
+
+test('a starting node does not report the members as new', () => {
+  const events = new EventHistory();
+  const joined = (memberId) => ({ type: 'swim.alive', atMs: 1, memberId, incarnation: 1, reason: 'joined' });
+  for (const event of [joined('n2'), { type: 'node.ready', atMs: 1 }, joined('n3')]) events.record(event);
+  expect(events.since(0).map(({ message }) => message)).toEqual(['Ready to serve requests.', 'Node n3 joined.']);
 });
 
 test('extends the entry of an ongoing problem and keeps it for an hour', () => {
   const events = new EventHistory();
-  const problem = { code: 'DISK_SLOW', isCritical: false, sinceMs: 5000, advice: '' };
+  const problem = { code: 'DISK_SLOW', isCritical: false, sinceMs: 5000, advice: 'Check the disk.' };
   events.recordProblems([{ ...problem, message: 'It takes 30 ms.' }], 8000);
   events.recordProblems([{ ...problem, message: 'It takes 50 ms.' }], 20_000);
   events.recordProblems([], 22_000);

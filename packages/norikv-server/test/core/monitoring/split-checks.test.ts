@@ -8,12 +8,20 @@ const members = (...ids) => ids.map((nodeId) => ({ nodeId, state: 'alive', leavi
 const THREE = members('n1', 'n2', 'n3');
 const CHOSEN = { automatic: false, needsForce: true };
 
-const sample = ({ nodes = THREE, freeBytes = 100 * GIB, busyMs = 0, responses = 0, atMs = 10_000, ...own }) => {
+const sample = ({
+  nodes = THREE,
+  freeBytes = 100 * GIB,
+  busyMs = 0,
+  cpuMs = busyMs,
+  responses = 0,
+  atMs = 10_000,
+  ...own
+}) => {
   const { phase = 'none', automatic = true, ...split } = own;
   return {
     ...{ nodes, monotonicMs: atMs, groupCount: 1, replication: { wanted: 3 } },
     measures: { diskBytes: 200 * GIB, diskFreeBytes: freeBytes, responses: new Map([['OK', responses]]) },
-    cpu: { loopBusyMs: busyMs, processMs: busyMs, machineIdleMs: 0, cores: 1 },
+    cpu: { loopBusyMs: busyMs, processMs: cpuMs, machineIdleMs: 0, cores: 1 },
     split: { status: { phase, automatic }, replicaBytes: GIB, roomBytes: 2 * GIB, leads: true, gets: 0, ...split },
   };
 };
@@ -41,10 +49,16 @@ test('is silent within the limits, and for a fourth member that replaces another
 });
 
 test('reports a leader that is saturated by gets, and nobody else', () => {
-  const busy = { busyMs: 9500, responses: 1000, gets: 900 };
+  const busy = { busyMs: 9500, responses: 100_000, gets: 90_000 };
   expect(found(busy)).toEqual([expect.stringMatching(/saturated by gets.* run norikv split\./)]);
   expect(found({ ...busy, ...CHOSEN })).toEqual([expect.stringContaining('norikv split --force')]);
-  for (const other of [{ busyMs: 8000 }, { gets: 400 }, { leads: false }]) {
+  for (const other of [
+    { busyMs: 8000 },
+    { gets: 40_000 },
+    { leads: false },
+    { responses: 1000, gets: 900 },
+    { cpuMs: 2000 },
+  ]) {
     expect(found({ ...busy, ...other })).toEqual([]);
   }
 });

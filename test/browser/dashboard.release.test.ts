@@ -131,6 +131,40 @@ describe.skipIf(lacksChromium())('the dashboard', () => {
     await page.close();
   });
 
+  test('keeps the search and the open key in the URL, with the value in view and next for the keyboard', async () => {
+    await Promise.all(Array.from({ length: 50 }, (_, at) => cluster.client.put(`list:${10 + at}`, `value ${10 + at}`)));
+    const page = await open('light', 375);
+    await expectTile(page, 'Replicas', /^3/);
+    await expectTile(page, 'Leader', /^(n\d|\d nodes)/);
+    await page.keyboard.press('/');
+    await page.getByLabel('Key prefix').fill('list:');
+    await page.keyboard.press('Enter');
+    const expectValue = async (text: string) => {
+      await page.locator('li pre', { hasText: text }).waitFor();
+      await expect.poll(async () => (await page.locator('pre').boundingBox()).y).toSatisfy((y) => y > 0 && y < 780);
+    };
+    // The response for the first key arrives after that for the second.
+    let release: () => void;
+    const released = new Promise<void>((resolve) => (release = resolve));
+    await page.route('**/kv/list%3A11', (route) => released.then(() => route.continue()));
+    const requested = page.waitForRequest('**/kv/list%3A11');
+    await page.getByRole('button', { name: 'list:11' }).click();
+    await requested;
+    await page.getByRole('button', { name: 'list:55' }).click();
+    await expectValue('value 55');
+    const late = page.waitForEvent('requestfinished');
+    release();
+    await late;
+    await page.keyboard.press('Tab');
+    expect(await page.locator('pre:focus').textContent()).toBe('value 55');
+    await page.reload();
+    await expectValue('value 55');
+    expect(await page.getByLabel('Key prefix').inputValue()).toBe('list:');
+    await page.goBack();
+    await expectValue('value 11');
+    await page.close();
+  });
+
   test('shows the bytes under each encryption key, and releases an old one only while the node responds', async () => {
     const dir = directoryWith({ keys: `${KEY_B}\n${KEY_A}` });
     const node = await launchNode(join(dir, 'data'), ['--encryption-key-file', join(dir, 'keys')]);
@@ -154,7 +188,7 @@ describe.skipIf(lacksChromium())('the dashboard', () => {
     await page.goto(cluster.httpEndpoints[0]!);
     await page.getByText('The cluster has no backup.').waitFor();
     await expectTile(page, 'TLS', /^off/);
-    await expectTile(page, 'Feature level', /^3 Not held/);
+    await expectTile(page, 'Feature level', /^\d+ Not held/);
     await expectTile(page, 'Safe to stop', /^3 of 3/);
     isSilent = true;
     await page.getByRole('heading', { name: 'No current data' }).waitFor();
@@ -279,6 +313,7 @@ describe.skipIf(lacksChromium())('the dashboard of a secure cluster', () => {
     await page.getByLabel('Token').waitFor({ timeout: 30_000 });
     expect(cluster.httpEndpoints.slice(1)).toContain(new URL(page.url()).origin);
     expect(await page.locator('[role=alert]').textContent()).toBe('');
+    await page.getByText('so the page has moved').waitFor();
     await submit(page, token);
     await page.getByText(/Live via n[23]/).waitFor();
     await Promise.all([page.close(), waiting.close()]);

@@ -38,10 +38,13 @@ const Table = ({ title, header, rows }: ActivityTable) => (
   </>
 );
 
+/** It outlasts a change of the view. */
+let latest: { readonly report: ActivityJson; readonly status: string } | undefined;
+
 export const Activity = () => {
-  const [report, setReport] = useState<ActivityJson | undefined>();
-  const [status, setStatus] = useState('Shows the busiest keys and clients, conflicts and locks. Needs an admin.');
-  const [problem, setProblem] = useState<string | undefined>();
+  const [report, setReport] = useState(latest?.report);
+  const [status, setStatus] = useState(latest?.status ?? 'Shows the busiest keys and clients, conflicts and locks. Needs an admin.');
+  const [problem, setProblem] = useState(latest && describeMissing(latest.report));
   const [isBusy, setBusy] = useState(false);
   const sample = async (): Promise<void> => {
     setBusy(true);
@@ -53,7 +56,8 @@ export const Activity = () => {
       ).json();
       setReport(sampled);
       setProblem(describeMissing(sampled));
-      setStatus(`Sampled at ${time(Date.now())}.`);
+      latest = { report: sampled, status: `Sampled at ${time(Date.now())}.` };
+      setStatus(latest.status);
     } catch (error) {
       setReport(undefined);
       setProblem(error instanceof Error ? error.message : String(error));

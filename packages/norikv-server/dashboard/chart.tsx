@@ -6,8 +6,12 @@ import { colorOf } from './colors.js';
 import { bytes, minute, time } from './format.js';
 import type { Model } from './model.js';
 
-/** A longer interval between samples is drawn as a gap, because the node was down. */
-const GAP_SECONDS = 40;
+/** An interval of this many times the previous one is drawn as a gap, because the node was down. */
+const GAP_FACTOR = 2.5;
+/** The intervals of the history and of live samples. */
+const SECONDS = { coarse: 16, fine: 3 };
+/** Has uPlot extend a gap over the times that only other nodes have. */
+const EXPAND_NULLS = 2;
 const HEIGHT = 140;
 /** Axis steps for byte values. */
 const BINARY = Array.from({ length: 45 }, (_, power) => 2 ** power);
@@ -25,17 +29,25 @@ const style = (name: string): string => getComputedStyle(document.documentElemen
 const tableOf = (samples: readonly Sample[], value: ChartProps['value']): uPlot.AlignedData => {
   const times: number[] = [];
   const values: (number | null)[] = [];
+  let interval = SECONDS.coarse;
   for (const sample of samples) {
     const at = sample.atMs / 1000;
     const last = times.at(-1);
-    if (last !== undefined && at - last > GAP_SECONDS) {
+    if (last !== undefined && at - last > GAP_FACTOR * interval) {
       times.push(last + 1);
       values.push(null);
-    }
+    } else if (last !== undefined) interval = Math.max(SECONDS.fine, at - last);
     times.push(at);
     values.push(value(sample));
   }
   return [times, values];
+};
+
+/** The values that no line reaches. Undefined stands for a time that only other nodes have. */
+const singlePoints = ({ data }: uPlot, series: number): number[] => {
+  const own = Array.from(data[series]!, (value, at) => ({ value, at })).filter(({ value }) => value !== undefined);
+  const has = (i: number): boolean => typeof own[i]?.value === 'number';
+  return own.flatMap(({ at }, i) => (has(i) && !has(i - 1) && !has(i + 1) ? at : []));
 };
 
 export const Chart = ({ model, title, value, format }: ChartProps) => {
@@ -45,7 +57,7 @@ export const Chart = ({ model, title, value, format }: ChartProps) => {
   const names = nodes.join('\n');
   const tables = nodes.map((nodeId) => tableOf(model.samples.get(nodeId) ?? [], value));
   const data = tables.some(([times]) => times.length > 0)
-    ? uPlot.join(tables)
+    ? uPlot.join(tables, tables.map(() => [EXPAND_NULLS, EXPAND_NULLS]))
     : ([[], ...tables.map(() => [])] as uPlot.AlignedData);
   const latest = useRef(data);
   latest.current = data;
@@ -83,7 +95,7 @@ export const Chart = ({ model, title, value, format }: ChartProps) => {
           ],
           series: [
             {},
-            ...nodes.map((label, at) => ({ label, stroke: colorOf(at), width: 1.5, points: { show: false } })),
+            ...nodes.map((label, at) => ({ label, stroke: colorOf(at), width: 1.5, points: { show: false, size: 5, fill: colorOf(at), filter: singlePoints } })),
           ],
         },
         latest.current,

@@ -1,15 +1,15 @@
 // Event lists, and the Events view.
-import { useState } from 'preact/hooks';
 import type { MergedEvent } from '../src/core/monitoring/merge.js';
 import { colorOf } from './colors.js';
 import { duration, time } from './format.js';
 import type { Model } from './model.js';
+import { setParams, usePlace } from './place.js';
 
 /** An entry that was extended this recently is shown as ongoing. */
 const LASTS_MS = 6000;
 
 const RAFT_CODES = /^raft\.(role_changed|snapshot_)/;
-const MEMBERSHIP_CODES = /^(swim\.|node\.(ready|draining)$|NODE_|PEER_UNREACHABLE$|REPLICA_BEHIND$)/;
+const MEMBERSHIP_CODES = /^(swim\.|cluster\.|node\.(ready|draining)$|NODE_|PEER_UNREACHABLE$|REPLICA_BEHIND$)/;
 
 export const isRaftEvent = ({ code = '' }: MergedEvent): boolean => RAFT_CODES.test(code);
 
@@ -54,12 +54,12 @@ export const EventList = ({
 };
 
 export const Events = ({ model }: { readonly model: Model }) => {
-  const [onlyBad, setOnlyBad] = useState(false);
+  const onlyBad = usePlace().params.has('problems');
   return (
     <section class="card">
       <h2>Events in the last hour</h2>
       <label class="choice">
-        <input type="checkbox" checked={onlyBad} onChange={() => setOnlyBad(!onlyBad)} /> Problems only
+        <input type="checkbox" checked={onlyBad} onChange={() => setParams(onlyBad ? {} : { problems: '' }, 'replace')} /> Problems only
       </label>
       <EventList model={model} incidents={model.incidents.filter(({ isBad }) => isBad || !onlyBad)} />
     </section>

@@ -1,18 +1,21 @@
 // The Groups view: leader distribution, busy keys, elections and snapshots.
-import { useState } from 'preact/hooks';
 import { leaderlessCount, rolesOf } from '../src/core/monitoring/group-summary.js';
+import { isLearner } from '../src/core/monitoring/stop-safety.js';
 import { Activity } from './activity.js';
 import { colorOf } from './colors.js';
 import { EventList, isRaftEvent } from './events.js';
 import { count, plural } from './format.js';
 import type { Model } from './model.js';
+import { setParams, usePlace } from './place.js';
 
 /** With more groups than this, the cells are small and unlabelled. */
 const NAMED_MAX = 128;
 
 export const Groups = ({ model }: { readonly model: Model }) => {
   const { nodes, groups, replicationFactor } = model.report;
-  const [chosen, setChosen] = useState(0);
+  const asked = Number(usePlace().params.get('group'));
+  const chosen = groups[asked] === undefined ? 0 : asked;
+  const setChosen = (at: number): void => setParams({ group: String(at) }, 'replace');
   const nameOf = (position: number): string => nodes[position]?.nodeId ?? 'no node';
   /** Only the selected cell is a tab stop. The arrow keys move the selection. */
   const onKey = ({ key, currentTarget }: KeyboardEvent): void => {
@@ -61,7 +64,7 @@ export const Groups = ({ model }: { readonly model: Model }) => {
               : `Shards ${group.firstShard} to ${group.firstShard + group.shards - 1}`}
             : led by <b>{nameOf(group.leader)}</b>
             {group.term > 0 && ` in term ${count(group.term)}`}; replicas on{' '}
-            {group.replicas.map(nameOf).join(', ') || 'no node'}
+            {group.replicas.map((at) => nameOf(at) + (isLearner(nodes[at]?.report, group.firstShard) ? ' (receiving)' : '')).join(', ') || 'no node'}
             {group.replicas.filter((at) => nodes[at]?.state === 'alive').length <
               Math.min(replicationFactor, nodes.length) && <span class="bad"> (under-replicated)</span>}
             .

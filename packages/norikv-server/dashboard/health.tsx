@@ -1,6 +1,6 @@
 // The health banner: the overall status, then each problem with its start time and advice.
 import { describeAvailability, describeSurvival, leaderlessCount } from '../src/core/monitoring/group-summary.js';
-import { groupProblems, type ProblemGroup } from '../src/core/monitoring/merge.js';
+import { groupProblems, isProgress, type ProblemGroup } from '../src/core/monitoring/merge.js';
 import type { ClusterReport } from '../src/ports/monitoring.js';
 import { duration, time } from './format.js';
 import type { Model } from './model.js';
@@ -14,9 +14,10 @@ interface Summary {
 const summaryOf = ({ problems, nodes }: ClusterReport): Summary => {
   const silent = nodes.find(({ state }) => state !== 'alive');
   if (problems.some(({ isCritical }) => isCritical)) return { mood: 'bad', text: 'Critical' };
-  if (problems.length > 0) return { mood: 'warn', text: 'Degraded' };
+  if (!problems.every(isProgress)) return { mood: 'warn', text: 'Degraded' };
+  if (problems.length > 0) return { mood: 'warn', text: 'Work in progress' };
   // A problem is reported only after a few seconds. Show an unreachable node at once.
-  if (silent !== undefined) return { mood: 'warn', text: `Node ${silent.nodeId} is unreachable` };
+  if (silent !== undefined) return { mood: 'warn', text: `Node ${silent.nodeId} is ${silent.state === 'left' ? 'stopped' : 'unreachable'}` };
   // A node without a report counts as ready.
   return nodes.some(({ report }) => report?.ready === false)
     ? { mood: 'warn', text: 'Not all nodes are ready' }
@@ -46,7 +47,7 @@ const Entry = ({ problem, nowMs }: { readonly problem: ProblemGroup; readonly no
           ))}
         </details>
       )}
-      <span>{advice}</span>
+      {advice !== '' && <span>{advice}</span>}
       <time>
         Since {time(sinceMs)}, {duration(nowMs - sinceMs)} ago
       </time>

@@ -3,6 +3,7 @@ import { useEffect, useRef, useState } from 'preact/hooks';
 import { formatVersion } from '../src/adapters/http/version-text.js';
 import { displayKey } from '../src/domain/display-text.js';
 import type { Version } from '../src/domain/kv/version.js';
+import { placeOf, setParams, usePlace } from './place.js';
 import { request } from './session.js';
 import { type ShownValue, Value } from './value.js';
 import { valueText } from './value-text.js';
@@ -14,9 +15,12 @@ const SCAN_DENIED =
 const KEY_DENIED = 'Permission denied. Your user may not read this key. Ask an administrator for a grant.';
 
 /** In JSON, bytes that are not valid UTF-8 arrive as base64. */
-interface Entry {
-  readonly key?: string;
-  readonly keyBase64?: string;
+interface Key {
+  readonly key?: string | undefined;
+  readonly keyBase64?: string | undefined;
+}
+
+interface Entry extends Key {
   readonly value?: string;
   readonly valueBase64?: string;
   readonly version: Version;
@@ -32,15 +36,15 @@ const bytesOf = (text: string | undefined, base64 = ''): Uint8Array =>
   text === undefined ? Uint8Array.from(atob(base64), (byte) => byte.charCodeAt(0)) : new TextEncoder().encode(text);
 
 /** The key as a URL path segment. */
-const pathOf = ({ key, keyBase64 }: Entry): string =>
+const pathOf = ({ key, keyBase64 }: Key): string =>
   key === undefined
     ? Array.from(bytesOf(key, keyBase64), (byte) => `%${byte.toString(16).padStart(2, '0')}`).join('')
     : encodeURIComponent(key);
 
-const nameOf = ({ key, keyBase64 }: Entry): string => displayKey(bytesOf(key, keyBase64));
+const nameOf = ({ key, keyBase64 }: Key): string => displayKey(bytesOf(key, keyBase64));
 
 const read = async (
-  entry: Entry,
+  entry: Key,
 ): Promise<{ readonly data: Uint8Array } & Pick<ShownValue, 'version' | 'expiresAtMs'>> => {
   if (entry.key === '.' || entry.key === '..') {
     // A browser resolves these path segments, even if they are percent-encoded. A key is the first with its own prefix.
@@ -66,7 +70,7 @@ let isCalled = false;
 /** Switches to the Keys view and focuses the search field. */
 export const searchKeys = (): void => {
   isCalled = true;
-  location.hash = 'keys';
+  if (placeOf().view !== 'keys') location.hash = 'keys';
   document.getElementById('prefix')?.focus();
 };
 
@@ -76,44 +80,66 @@ export const Keys = () => {
     if (isCalled) input.current?.focus();
     isCalled = false;
   }, []);
-  const [entries, setEntries] = useState<readonly Entry[] | undefined>();
-  const [next, setNext] = useState<string | undefined>();
+  const { params } = usePlace();
+  const [prefix, key, keyBase64] = ['prefix', 'key', 'keyBase64'].map((name) => params.get(name) ?? undefined);
+  /** Counts the user's requests, so that asking for the same prefix or key again reads it again. */
+  const [searches, setSearches] = useState(0);
+  const [reads, setReads] = useState(0);
+  const [page, setPage] = useState<Page | undefined>();
   const [value, setValue] = useState<ShownValue | undefined>();
   const [problem, setProblem] = useState('');
   const [isBusy, setBusy] = useState(false);
+  const latest = useRef({ list: 0, value: 0 }).current;
 
-  const attempt = async (work: () => Promise<void>): Promise<void> => {
-    setBusy(true);
+  /** Shows the outcome of `work`, unless a later request of its kind has replaced it. */
+  const load = async <T,>(kind: keyof typeof latest, work: () => Promise<T>, show: (result: T) => void): Promise<void> => {
+    const number = ++latest[kind];
     setProblem('');
-    try {
-      await work();
-    } catch (error) {
-      setValue(undefined);
-      setProblem(error instanceof Error ? error.message : String(error));
-    }
-    setBusy(false);
+    if (kind === 'list') setBusy(true);
+    const [outcome] = await Promise.allSettled([work()]);
+    if (number !== latest[kind]) return;
+    if (kind === 'list') setBusy(false);
+    if (outcome.status === 'fulfilled') show(outcome.value);
+    else setProblem((outcome.reason as Error).message);
   };
-  const browse = (path: string, before: readonly Entry[]): Promise<void> =>
-    attempt(async () => {
-      const page = (await (await request(path, SCAN_DENIED)).json()) as Page;
-      setEntries([...before, ...page.entries]);
+  const browse = (path: string | undefined, before: readonly Entry[]): void => {
+    const work = async (): Promise<Page | undefined> => {
+      if (path === undefined) return undefined;
       // `next` is relative to the node's root, which a reverse proxy may serve under a prefix.
-      setNext(page.next?.replace(/^\//, ''));
-    });
-  const showValue = (entry: Entry): Promise<void> =>
-    attempt(async () => {
-      const { data, ...state } = await read(entry);
-      setValue({ name: nameOf(entry), size: data.length, ...state, ...valueText(data) });
-    });
+      const found = (await (await request(path.replace(/^\//, ''), SCAN_DENIED)).json()) as Page;
+      return { ...found, entries: [...before, ...found.entries] };
+    };
+    void load('list', work, setPage);
+  };
+  useEffect(() => {
+    input.current!.value = prefix ?? input.current!.value;
+    setPage(undefined);
+    // The user may ask for the next page at any time, so the list keeps no snapshot.
+    const path = `kv/?keys_only=true&snapshot=false&limit=${PAGE_KEYS}${prefix ? `&prefix=${encodeURIComponent(prefix)}` : ''}`;
+    browse(prefix === undefined ? undefined : path, []);
+  }, [prefix, searches]);
+  useEffect(() => {
+    setValue(undefined);
+    const work = async (): Promise<ShownValue | undefined> => {
+      if (!(key ?? keyBase64)) return undefined;
+      const { data, ...state } = await read({ key, keyBase64 });
+      return { name: nameOf({ key, keyBase64 }), size: data.length, ...state, ...valueText(data) };
+    };
+    void load('value', work, setValue);
+  }, [key, keyBase64, reads]);
   const search = (event: Event): void => {
     event.preventDefault();
-    setValue(undefined);
-    setEntries(undefined);
-    setNext(undefined);
-    const prefix = encodeURIComponent(input.current!.value);
-    // The user may ask for the next page at any time, so the list keeps no snapshot.
-    void browse(`kv/?keys_only=true&snapshot=false&limit=${PAGE_KEYS}${prefix === '' ? '' : `&prefix=${prefix}`}`, []);
+    const typed = input.current!.value;
+    if (typed === prefix) setSearches(searches + 1);
+    setParams({ prefix: typed }, 'assign');
   };
+  const isChosen = (entry: Key): boolean => entry.key === key && entry.keyBase64 === keyBase64;
+  const choose = (entry: Key): void => {
+    if (isChosen(entry)) setReads(reads + 1);
+    setParams({ prefix: prefix!, ...(entry.key === undefined ? { keyBase64: entry.keyBase64! } : { key: entry.key }) }, 'assign');
+  };
+  const { entries, next } = page ?? {};
+  const shown = value !== undefined && <Value value={value} />;
 
   return (
     <section class="card keys">
@@ -128,25 +154,24 @@ export const Keys = () => {
       <p role="status" class={problem === '' ? 'dim' : 'bad'}>
         {problem || (entries?.length === 0 ? 'No keys have this prefix.' : '')}
       </p>
-      <div class="columns">
-        <ul>
-          {entries?.map((entry) => (
-            <li key={pathOf(entry)}>
-              <button type="button" aria-pressed={value?.name === nameOf(entry)} onClick={() => void showValue(entry)}>
-                {nameOf(entry)}
-              </button>
-            </li>
-          ))}
-          {next !== undefined && (
-            <li>
-              <button type="button" class="more" disabled={isBusy} onClick={() => void browse(next, entries ?? [])}>
-                Load more
-              </button>
-            </li>
-          )}
-        </ul>
-        {value !== undefined && <Value value={value} />}
-      </div>
+      {!entries?.some(isChosen) && shown}
+      <ul>
+        {entries?.map((entry) => (
+          <li key={pathOf(entry)}>
+            <button type="button" aria-pressed={isChosen(entry)} onClick={() => choose(entry)}>
+              {nameOf(entry)}
+            </button>
+            {isChosen(entry) && shown}
+          </li>
+        ))}
+        {next !== undefined && (
+          <li>
+            <button type="button" class="more" disabled={isBusy} onClick={() => browse(next, entries!)}>
+              Load more
+            </button>
+          </li>
+        )}
+      </ul>
     </section>
   );
 };

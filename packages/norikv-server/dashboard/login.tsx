@@ -1,5 +1,6 @@
 // The sign-in form, which replaces the dashboard while the node requires a token.
 import { useEffect, useRef, useState } from 'preact/hooks';
+import { placeOf } from './place.js';
 import { checkAccess, setToken } from './session.js';
 
 const PROBLEMS = {
@@ -38,6 +39,7 @@ export const Login = ({ wasSignedIn, onSignedIn }: Props) => {
     <main>
       <section class="card login">
         <h1>Sign in to NoriKV</h1>
+        {placeOf().params.has('moved') && <p>The node that served this page is unreachable, so the page has moved.</p>}
         <p>The node at {location.host} requires a token.</p>
         {isSecureContext ? (
           <form onSubmit={signIn}>

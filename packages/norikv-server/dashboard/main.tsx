@@ -1,6 +1,6 @@
 // The cluster dashboard that every node serves at `/`.
 import { type ComponentType, render } from 'preact';
-import { useEffect, useState } from 'preact/hooks';
+import { useEffect, useLayoutEffect, useState } from 'preact/hooks';
 import 'uplot/dist/uPlot.min.css';
 import './style.css';
 import { Events } from './events.js';
@@ -12,6 +12,7 @@ import { Login } from './login.js';
 import { type Model, take } from './model.js';
 import { Nodes } from './nodes.js';
 import { Latency, Overview } from './overview.js';
+import { usePlace } from './place.js';
 import { home, isSignedIn, send, setToken } from './session.js';
 import { Storage } from './storage.js';
 
@@ -25,12 +26,10 @@ const VIEWS: Readonly<Record<string, readonly [name: string, view: ComponentType
   keys: ['Keys', Keys],
 };
 
-const viewOf = (): string => (Object.hasOwn(VIEWS, location.hash.slice(1)) ? location.hash.slice(1) : 'overview');
-
 /** Keyboard shortcuts: a digit selects a view, and `/` opens the key search. */
 const onKey = (event: KeyboardEvent): void => {
   const { key, target, ctrlKey, metaKey, altKey } = event;
-  if (ctrlKey || metaKey || altKey || target instanceof HTMLInputElement) return;
+  if (ctrlKey || metaKey || altKey || (target instanceof HTMLInputElement && target.type !== 'checkbox')) return;
   const view = Object.keys(VIEWS)[Number(key) - 1];
   if (view !== undefined) location.hash = view;
   if (key !== '/') return;
@@ -68,7 +67,9 @@ const signOut = (): void => {
 const Dashboard = ({ onRefused }: { readonly onRefused: () => void }) => {
   const [model, setModel] = useState<Model | undefined>();
   const [connection, setConnection] = useState('connecting');
-  const [chosen, setChosen] = useState(viewOf());
+  const { view } = usePlace();
+  const chosen = Object.hasOwn(VIEWS, view) ? view : 'overview';
+  useLayoutEffect(() => void scrollTo(0, 0), [chosen]);
   useEffect(() => {
     let others: readonly string[] = [];
     const listener: Listener = {
@@ -84,13 +85,8 @@ const Dashboard = ({ onRefused }: { readonly onRefused: () => void }) => {
       moving: (address) => setConnection(`is unreachable. Switching to ${address}`),
     };
     follow(listener, () => others);
-    const onHashChange = () => setChosen(viewOf());
-    addEventListener('hashchange', onHashChange);
     addEventListener('keydown', onKey);
-    return () => {
-      removeEventListener('hashchange', onHashChange);
-      removeEventListener('keydown', onKey);
-    };
+    return () => removeEventListener('keydown', onKey);
   }, []);
   const View = VIEWS[chosen]![1];
   const nodeId = model?.report.nodeId ?? 'The node';

@@ -2,7 +2,7 @@
 // that are down or starting omit parts of it, and what is missing never counts as good.
 import { isOverdue } from '../src/core/monitoring/backup-checks.js';
 import type { ClusterNode, ClusterReport, ReportedModes } from '../src/ports/monitoring.js';
-import { duration } from './format.js';
+import { duration, plural } from './format.js';
 
 export interface Indicator {
   readonly value: string;
@@ -73,6 +73,29 @@ export const securityMode = (nodes: Nodes, setting: keyof ReportedModes): Indica
     return without(missing, { value: modes[0]!, mood: modes[0] === 'require' ? undefined : 'warn' });
   const note = modes.map((mode) => `${mode} on ${idsOf(nodesWith(mode))}`).join('; ');
   return without(missing, { value: 'mixed', note, mood: 'warn' });
+};
+
+export const replicas = ({ nodes, groups, replicationFactor }: ClusterReport): Indicator => {
+  const pending = new Set(nodes.flatMap(({ report }) => report?.replication?.pendingGroups ?? [])).size;
+  const value = String(replicationFactor);
+  if (pending > 0)
+    return {
+      value,
+      note: `Changing: ${Math.max(0, groups.length - pending)} of ${groups.length} groups are done`,
+      mood: 'warn',
+    };
+  return {
+    value,
+    note: nodes.length < replicationFactor ? `The cluster has only ${plural(nodes.length, 'node')}` : undefined,
+  };
+};
+
+export const leaders = ({ nodeId, nodes, groups }: ClusterReport): Indicator => {
+  const zones = nodes.find((node) => node.nodeId === nodeId)?.report?.replication?.leaderZones ?? [];
+  const note = zones.length === 0 ? undefined : `Preferred zones: ${zones.join(', ')}`;
+  const leading = nodes.filter((_, at) => groups.some(({ leader }) => leader === at));
+  if (leading.length === 0) return { value: 'none', note, mood: 'bad' };
+  return { value: leading.length === 1 ? idsOf(leading) : plural(leading.length, 'node'), note };
 };
 
 /** The level is replicated, so the serving node's report suffices. */

@@ -3,7 +3,7 @@ import { Chart } from './chart.js';
 import { EventList } from './events.js';
 import { count, milliseconds, share } from './format.js';
 import type { Model } from './model.js';
-import { backupAge, certificateExpiry, featureLevel, type Indicator, safeToStop, securityMode } from './operations.js';
+import { backupAge, certificateExpiry, featureLevel, type Indicator, leaders, replicas, safeToStop, securityMode } from './operations.js';
 
 const Tile = ({ name, value, note, mood }: { readonly name: string } & Indicator) => (
   <div class="tile">
@@ -24,6 +24,8 @@ export const Overview = ({ model }: { readonly model: Model }) => {
     <>
       <dl class="tiles">
         <Tile name="Nodes reporting" value={`${latest.length} of ${nodes.length}`} />
+        <Tile name="Replicas" {...replicas(model.report)} />
+        <Tile name="Leader" {...leaders(model.report)} />
         <Tile name="Reads/s" value={count(sum(({ gets, scans }) => gets + scans))} />
         <Tile name="Writes/s" value={count(sum(({ puts, deletes }) => puts + deletes))} />
         <Tile name="Errors/s" value={count(sum(({ failures }) => failures))} />

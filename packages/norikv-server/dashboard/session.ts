@@ -47,7 +47,9 @@ export const errorOf = async (response: Response): Promise<{ readonly code?: str
 
 /** Like {@link send}, but throws the message of an error. @param denied explains a `PERMISSION_DENIED` response */
 export const request = async (path: string, denied: string): Promise<Response> => {
-  const response = await send(path);
+  const response = await send(path).catch(() =>
+    Promise.reject(new Error(`The node at ${location.host} does not respond.`)),
+  );
   if (response.ok) return response;
   const { code, message = `The request failed with HTTP status ${response.status}` } = await errorOf(response);
   throw new Error(code === 'PERMISSION_DENIED' ? denied : message);

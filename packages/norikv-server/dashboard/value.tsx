@@ -1,5 +1,5 @@
 // Shows one value in the Keys view.
-import { useState } from 'preact/hooks';
+import { useLayoutEffect, useRef, useState } from 'preact/hooks';
 import { escapeCharacter, splitAtControls } from '../src/domain/display-text.js';
 import { expiryText } from '../src/domain/kv/expiry-text.js';
 import { bytes } from './format.js';
@@ -22,9 +22,11 @@ const withVisibleControls = (text: string) =>
 
 export const Value = ({ value }: { readonly value: ShownValue }) => {
   const [isIndented, setIndented] = useState(true);
+  const box = useRef<HTMLElement>(null);
+  useLayoutEffect(() => void box.current!.scrollIntoView({ block: 'nearest' }), [value]);
   const { name, size, version, expiresAtMs, text, indented, isHex, shownBytes } = value;
   return (
-    <article aria-live="polite">
+    <article ref={box} aria-live="polite">
       <h3>{name}</h3>
       <p class="dim">
         {bytes(size)}, version {version}

@@ -3,7 +3,6 @@ package norikv
 import (
 	"context"
 	"errors"
-	"io"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -15,6 +14,13 @@ import (
 
 // orphanedMax is how long an upgraded pipeline without views waits for a moment with nothing in flight.
 const orphanedMax = 10 * time.Second
+
+const (
+	// holdMax is how long the sender holds back operations, to move with nothing in flight.
+	holdMax = 50 * time.Millisecond
+	// firstHoldPause follows the first hold that was in vain. The pause doubles each time.
+	firstHoldPause = time.Second
+)
 
 var errViewsLost = errors.New("the gRPC connection has ended")
 
@@ -50,9 +56,8 @@ func (g *grpcCarrier) flush() {
 //
 //  1. The pipeline starts on a gRPC stream.
 //  2. If the node makes an offer, upgrade opens a socket in the background.
-//  3. After its first pong, the sender moves to it as soon as nothing but gets is in flight.
-//  4. Once the gRPC stream owes no result, only the socket shows whether the node responds. Until then only the gRPC
-//     connection does, or the socket's traffic would hide the loss of those gets.
+//  3. After its first pong, the sender waits until nothing is in flight, and moves to it. So only one connection ever
+//     counts, for results and for health.
 type carriers struct {
 	pipeline *pipeline
 	// ctx ends with the pipeline's stream, and running has its goroutines.
@@ -64,18 +69,21 @@ type carriers struct {
 	grpc   grpcCarrier
 	// connection is that of the stream. The pipeline may replace its own while a probe is still returning.
 	connection *grpc.ClientConn
-	// probing is the context of health checks through gRPC. It ends at step 4.
+	// probing is the context of health checks through gRPC. It ends with the move.
 	probing     context.Context
 	stopProbing context.CancelFunc
 	// open is the socket from its first pong until the move, and moved from then on. They are written under core.mu.
 	open, moved atomic.Pointer[socketCarrier]
 	// hasLostViews means that the view stream has ended. core.mu guards it.
 	hasLostViews bool
+	// The sender holds back nothing before nextHold.
+	nextHold  time.Time
+	holdPause time.Duration
 }
 
 // newCarriers takes the open stream. cancel cancels ctx.
 func newCarriers(ctx context.Context, cancel context.CancelCauseFunc, p *pipeline, stream grpc.ClientStream) *carriers {
-	c := &carriers{pipeline: p, ctx: ctx, connection: p.connection}
+	c := &carriers{pipeline: p, ctx: ctx, connection: p.connection, holdPause: firstHoldPause}
 	c.grpc = grpcCarrier{ClientStream: stream, done: ctx.Done()}
 	c.probing, c.stopProbing = context.WithCancel(ctx)
 	var once sync.Once
@@ -109,16 +117,12 @@ func (c *carriers) receive() {
 	}
 }
 
-// grpcEnded ends the pipeline, unless that has moved and the gRPC stream has delivered all its results.
+// grpcEnded ends the pipeline, unless that has moved.
 func (c *carriers) grpcEnded(err error) {
 	p := c.pipeline
 	p.client.mu.Lock()
 	defer p.client.mu.Unlock()
-	switch {
-	case p.upgraded != nil:
-	case c.moved.Load() != nil && err == io.EOF:
-		c.leaveGRPC()
-	default:
+	if p.upgraded == nil {
 		c.finish(err)
 	}
 }
@@ -174,7 +178,7 @@ func (c *carriers) upgrade(offer uint32) {
 
 // current returns the carrier for the next frame. Only the sender calls it.
 func (c *carriers) current() carrier {
-	if c.open.Load() != nil && c.tryMove() {
+	if c.open.Load() != nil && c.holdAndMove() {
 		// RecvMsg reports a failure.
 		_ = c.grpc.CloseSend()
 	}
@@ -184,33 +188,40 @@ func (c *carriers) current() carrier {
 	return &c.grpc
 }
 
-func (c *carriers) tryMove() bool {
+func (c *carriers) holdAndMove() bool {
+	hasMoved, isBusy := c.tryMove()
+	start := time.Now()
+	if !isBusy || start.Before(c.nextHold) {
+		return hasMoved
+	}
+	for isBusy && time.Since(start) < holdMax {
+		time.Sleep(time.Millisecond)
+		hasMoved, isBusy = c.tryMove()
+	}
+	c.nextHold = time.Now().Add(c.holdPause)
+	c.holdPause *= 2
+	return hasMoved
+}
+
+// tryMove reports isBusy if only the operations in flight prevent the move.
+func (c *carriers) tryMove() (hasMoved, isBusy bool) {
 	p := c.pipeline
 	p.client.mu.Lock()
 	defer p.client.mu.Unlock()
 	if c.open.Load() == nil || c.hasLostViews || c.ctx.Err() != nil || p.next() == nil {
-		return false
+		return false, false
 	}
-	for _, o := range p.sent {
-		// A later write could overtake a write. An abandoned row with a value may be a transaction.
-		if o.rows[0].kind != kindGet || o == abandonedWithValue {
-			return false
-		}
+	if len(p.sent) > 0 {
+		return false, true
 	}
 	p.suspectUpgrade()
-	if c.moved.Store(c.open.Swap(nil)); len(p.sent) == 0 {
-		c.leaveGRPC()
-	}
-	return true
-}
-
-// leaveGRPC is step 4. The caller holds core.mu.
-func (c *carriers) leaveGRPC() {
-	p, socket := c.pipeline, c.moved.Load()
+	socket := c.open.Swap(nil)
+	c.moved.Store(socket)
 	// The monitor compares counts from before and after.
 	socket.received.Store(p.received.Load())
 	p.upgraded = socket
 	c.stopProbing()
+	return true, false
 }
 
 // probe checks the node's health on the connection whose results are awaited.

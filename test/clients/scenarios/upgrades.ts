@@ -88,6 +88,22 @@ export const UPGRADES: readonly Scenario[] = [
     await upgrade(db, balancer);
   }),
 
+  scenario('a client that always has a write in flight moves too', async (fixture) => {
+    const { cluster, balancer, db } = await fixture.balanced(TcpBalancer);
+    // A write ends only once the next has arrived, or when none follows.
+    let endPrevious = (): void => {};
+    cluster.script = () =>
+      new Promise<Reaction>((resolve) => {
+        endPrevious();
+        endPrevious = () => resolve('serve');
+        setTimeout(endPrevious, 20);
+      });
+    const write = async (): Promise<void> => {
+      while (!hasMoved(balancer)) expectCode(await db.send(put('busy')), 'OK');
+    };
+    await Promise.all(range(4).map(write));
+  }),
+
   scenario('a get that is lost on gRPC at the move is repeated, although later calls succeed', async (fixture) => {
     const { cluster, balancer, db } = await fixture.balanced(TcpBalancer);
     const { open, response } = await heldPut({ cluster, db });

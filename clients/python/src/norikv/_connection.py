@@ -256,7 +256,7 @@ class Connection(threading.Thread):
         if not work.wait(self._handshake_timeout):
             stream.cancel()
         while stream.node.stream is stream:
-            if not stream.frames.attempts and any(each.stream is stream and each.move() for each in self._upgrades):
+            if any(each.stream is stream and each.move(work) for each in self._upgrades):
                 return
             if (frame := self._dispatcher.take(stream)) is not None:
                 yield frame

@@ -24,6 +24,8 @@ from ._upgrade_wire import END, FRAME, PING, PONG, Wire, WireError, parse_header
 
 REFUSAL_TIME = 600.0
 """How long an endpoint's offers are ignored after an upgrade that has delivered no result."""
+_HOLD = 0.05
+"""How long the sender holds back operations, to move with nothing in flight."""
 _SIGN_OF_LIFE = 5.0
 """The node's ping may be far behind large results. So a client that receives and sends nothing says that it lives."""
 _READ_BYTES = 256 * 1024
@@ -66,6 +68,7 @@ class Upgrade(threading.Thread):
         self._lock = threading.Lock()
         """Decides between the move and the end of either connection."""
         self._is_open = self._has_result = False
+        self._next_hold, self._hold_pause = 0.0, 1.0
         self._is_carrying = False
         """This thread has noticed the move."""
         self._ending = Ending("the connection was closed")
@@ -82,10 +85,18 @@ class Upgrade(threading.Thread):
 
     # Other threads.
 
-    def move(self) -> bool:
-        """Takes the stream over, if the connection is open. The caller is its sender, with nothing in flight."""
+    def move(self, work: Signal) -> bool:
+        """Takes the stream over, if the connection is open and nothing is in flight. The caller is its sender.
+
+        A busy stream is held back briefly, so that its operations in flight can end.
+        """
+        frames = self.stream.frames
+        if self._is_open and frames.attempts and (now := time.monotonic()) >= self._next_hold:
+            while frames.attempts and time.monotonic() < now + _HOLD:
+                work.wait(0.001)
+            self._next_hold, self._hold_pause = now + self._hold_pause, 2 * self._hold_pause
         with self._lock:
-            if not self._is_open or self._poller.is_cancelled or self.stream.node.is_replaced:
+            if frames.attempts or not self._is_open or self._poller.is_cancelled or self.stream.node.is_replaced:
                 return False
             stream, dispatcher = self.stream, self._dispatcher
             stream.wake = self._poller.wake

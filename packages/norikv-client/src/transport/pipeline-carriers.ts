@@ -42,17 +42,14 @@ export interface PipelineOrigin {
  *
  * 1. The pipeline starts on a gRPC stream.
  * 2. If the node makes an offer, {@link upgrade} opens a second connection in the background.
- * 3. When that is open, the pipeline picks a moment to {@link move}. The gRPC stream is half-closed, and still delivers
- *    the results that it owes. Until then only its connection shows whether the node responds, because the traffic of
- *    the other would hide their loss.
+ * 3. When that is open, the pipeline waits until nothing is in flight, and then calls {@link move}. So only one
+ *    connection ever counts, for results and for health.
  */
 export class PipelineCarriers {
   /** Takes the next frame. */
   current: Carrier;
   /** The upgraded connection, once the pipeline has moved to it. */
   upgraded: SocketCarrier | undefined;
-  /** The gRPC stream may still owe results after the move. */
-  isGrpcAwaited = true;
   readonly #grpc: GrpcCarrier;
   #next: SocketCarrier | undefined;
   readonly #origin: PipelineOrigin;
@@ -80,7 +77,6 @@ export class PipelineCarriers {
     };
     const onEnd = (end: StreamEnd): void => {
       if (this.upgraded === undefined || !end.isComplete) events.onEnd(end);
-      else this.isGrpcAwaited = false;
     };
     this.current = this.#grpc = new GrpcCarrier(origin.session, host.address, headers, { ...events, onData, onEnd });
   }
@@ -120,8 +116,7 @@ export class PipelineCarriers {
     }
   }
 
-  move(hasRowsInFlight: boolean): void {
-    this.isGrpcAwaited = hasRowsInFlight;
+  move(): void {
     this.current = this.upgraded = this.#next!;
     this.#next = undefined;
     this.#grpc.end();

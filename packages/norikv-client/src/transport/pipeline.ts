@@ -1,5 +1,5 @@
-import { LIMITS, OPERATION_KIND } from 'norikv-protocol';
-import type { ClientClock } from '../clock.js';
+import { LIMITS } from 'norikv-protocol';
+import type { ClientClock, ClientTimer } from '../clock.js';
 import type { WriteIdentity } from '../common/write-identity.js';
 import { type Operation, STATE } from '../operation.js';
 import type { StreamEnd } from './carrier.js';
@@ -20,8 +20,10 @@ const IN_FLIGHT_ROWS_MAX = 16_384;
 /** This many abandoned rows without results mean that the node replies to pings but processes nothing. */
 const ABANDONED_MAX = 65_536;
 const ID_WRAP = 0xfff0_0000;
-/** A pipeline that cannot move to its upgraded connection yet looks again after this long. */
-const MOVE_RETRY_MS = 20;
+/** To move to its upgraded connection, a pipeline holds back operations for at most this long. */
+const HOLD_MS = 50;
+/** The pause after the first hold that was in vain. It doubles each time. */
+const HOLD_PAUSE_MS = 1000;
 const NO_CHANGE: Notice = {};
 
 /** The channel, as seen by its pipeline. */
@@ -67,7 +69,9 @@ export class Pipeline {
   #isBehind = false;
   /** IDs to cancel with the next frame that has room for them. */
   readonly #cancels: number[] = [];
-  #moveDueMs = 0;
+  #holdTimer: ClientTimer | undefined;
+  #holdEndMs = Number.NEGATIVE_INFINITY;
+  #holdPauseMs = HOLD_PAUSE_MS / 2;
 
   constructor(origin: PipelineOrigin, host: PipelineHost, events: PipelineEvents) {
     this.#host = host;
@@ -90,9 +94,9 @@ export class Pipeline {
     });
   }
 
-  /** The connection that carries the pipeline, once the gRPC connection owes no result. */
+  /** The connection that carries the pipeline, once that is not the gRPC connection. */
   get upgraded(): Probed | undefined {
-    return this.#carriers.isGrpcAwaited ? undefined : this.#carriers.upgraded;
+    return this.#carriers.upgraded;
   }
 
   /** Sends queued operations until the queue is empty or an in-flight limit is reached. */
@@ -101,7 +105,7 @@ export class Pipeline {
     const writer = this.#writer;
     const now = Math.floor(this.#host.now());
     const wallMs = this.#host.clock.now();
-    if (this.#carriers.canMove) this.#tryMove(now);
+    if (this.#carriers.canMove && this.#cancels.length === 0 && this.#holdsForMove(now)) return;
     for (;;) {
       if (!this.#hasRoom()) {
         this.#blocked = true;
@@ -151,15 +155,22 @@ export class Pipeline {
     this.#carriers.close();
   }
 
-  /** Only gets may stay behind on gRPC. A later write could overtake a write, and a lock's poll must be cancellable. */
-  #tryMove(nowMs: number): void {
-    if (this.#cancels.length > 0) return;
-    if (this.inFlight.rows > 0) {
-      if (nowMs < this.#moveDueMs) return;
-      this.#moveDueMs = nowMs + MOVE_RETRY_MS;
-      if (this.inFlight.some(({ kind }) => kind !== OPERATION_KIND.get)) return;
+  /** Moves if nothing is in flight. Otherwise returns whether to wait for that, and then has the queue flushed again. */
+  #holdsForMove(nowMs: number): boolean {
+    if (this.inFlight.rows === 0) {
+      this.#carriers.move();
+      return false;
     }
-    this.#carriers.move(this.inFlight.rows > 0);
+    if (nowMs >= this.#holdEndMs + this.#holdPauseMs) {
+      this.#holdEndMs = nowMs + HOLD_MS;
+      this.#holdPauseMs *= 2;
+    }
+    if (nowMs >= this.#holdEndMs) return false;
+    this.#holdTimer ??= this.#host.clock.setTimer(1, () => {
+      this.#holdTimer = undefined;
+      if (!this.#ended) this.#events.onRoom();
+    });
+    return true;
   }
 
   #hasRoom(): boolean {

@@ -25,6 +25,9 @@ final class Carriers {
   private static final Metadata.Key<String> UPGRADE_NOTICES =
       Metadata.Key.of("norikv-upgrade-notices", Metadata.ASCII_STRING_MARSHALLER);
 
+  /** To move with nothing in flight, the pipeline holds back operations for at most this long. */
+  private static final long HOLD = 50 * Time.MS;
+
   private final Dispatcher dispatcher;
   private final Upgrades upgrades;
   private final Node node;
@@ -36,6 +39,10 @@ final class Carriers {
   private final ResultFrame.Builder notices = ResultFrame.newBuilder();
   private State state = State.GRPC;
   private @Nullable SocketCarrier socket;
+  private long holdEnd = Time.now() - 1_000 * Time.MS;
+  /** It doubles with each hold. */
+  private long holdPause = 500 * Time.MS;
+  private boolean isWakeDue;
 
   /** @param listener gets the events of the current carrier */
   Carriers(Dispatcher dispatcher, Node node, Health health, ClientCall<OperationFrame, ResultFrame> stream,
@@ -67,6 +74,25 @@ final class Carriers {
   void send(OperationFrame frame) {
     if (hasMoved()) socket.send(frame);
     else stream.sendMessage(frame);
+  }
+
+  /** Call while operations are in flight. If the next must wait for them, the listener is soon told to ask again. */
+  boolean holdsForMove() {
+    if (state != State.OPEN) return false;
+    long now = Time.now();
+    if (now - holdEnd >= holdPause) {
+      holdEnd = now + HOLD;
+      holdPause *= 2;
+    }
+    if (now - holdEnd >= 0) return false;
+    if (!isWakeDue) {
+      isWakeDue = true;
+      dispatcher.loop.schedule(() -> {
+        isWakeDue = false;
+        listener.onReady();
+      }, Time.MS);
+    }
+    return true;
   }
 
   /** Call before an operation is sent while nothing is in flight. */

@@ -71,7 +71,7 @@ final class Pipeline {
   /** Whether the stream may take another operation. A new frame begins only if flow control allows it. */
   boolean hasRoom() {
     return unanswered.size() < UNANSWERED_ROWS_MAX && unansweredBytes < UNANSWERED_BYTES_MAX
-        && (frame != null || carriers.isReady());
+        && (frame != null || (carriers.isReady() && (isIdle() || !carriers.holdsForMove())));
   }
 
   /** Starts an attempt in the current frame. Returns false if that frame was full, and has been sent instead. */

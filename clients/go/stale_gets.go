@@ -26,11 +26,15 @@ func (c *core) replicaFor(o *operation, leader *pipeline) *pipeline {
 		return leader
 	}
 	current := c.currentReplicas(o.rows[0].key, leader, make([]*pipeline, 0, 8))
-	limit := time.Duration(math.MaxInt64)
-	for _, p := range current {
-		limit = min(limit, p.distance.median+nearMargin)
-	}
 	isHeavy := c.admission.staleGets > lightStaleGets
+	limit, factor := time.Duration(math.MaxInt64), time.Duration(1)
+	if isHeavy {
+		// Under load, the times of equally near replicas differ by as much as the times themselves.
+		factor = 2
+	}
+	for _, p := range current {
+		limit = min(limit, factor*p.distance.median+nearMargin)
+	}
 	var best *pipeline
 	if leader != nil && leader.distance.fastest <= limit {
 		if best = leader; !isHeavy {

@@ -91,6 +91,17 @@ export const STALE_GETS: readonly Scenario[] = [
     },
   },
   {
+    name: 'a heavy load of stale gets also reaches a replica that takes less than twice as long',
+    needs: 'pipeline',
+    async run(fixture) {
+      const { servedBy } = await regions(fixture, [
+        [LEADER, MID],
+        [FOLLOWER, 1.5 * MID],
+      ]);
+      await servedBy(HEAVY, 1, 2);
+    },
+  },
+  {
     name: 'a node with replicas of only some groups gets the stale gets of those',
     needs: 'cluster views',
     async run(fixture) {

@@ -175,7 +175,9 @@ class Nodes:
     def near(self) -> list[Stream]:
         """The streams that take stale reads. If there are none, those go where all other operations go."""
         current = [stream for stream in self.streams if stream.is_current()]
-        limit = min((stream.distance.median for stream in current), default=0) + NEAR
+        # Under load, the times of equally near replicas differ by as much as the times themselves.
+        factor = 2 if any(stream.distance.is_loaded for stream in current) else 1
+        limit = factor * min((stream.distance.median for stream in current), default=0) + NEAR
         near = [stream for stream in current if stream.distance.fastest <= limit]
         if any(stream.role == LEADER for stream in near):
             # The client does not know which keys the others have. They would forward the rest to that leader.

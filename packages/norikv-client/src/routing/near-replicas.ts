@@ -27,7 +27,8 @@ export const nearReplica = (
 ): Channel | undefined => {
   let nearestMs = leader?.distance.medianMs ?? Number.POSITIVE_INFINITY;
   for (const { distance } of followers) nearestMs = Math.min(nearestMs, distance.medianMs);
-  const limitMs = nearestMs + NEAR_MS;
+  // Under load, the times of equally near replicas differ by as much as the times themselves.
+  const limitMs = (isHeavy ? 2 : 1) * nearestMs + NEAR_MS;
   let best = leader !== undefined && leader.distance.fastestMs <= limitMs ? leader : undefined;
   if (best !== undefined && !isHeavy) return best;
   for (const other of followers) {

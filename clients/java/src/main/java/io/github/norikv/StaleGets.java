@@ -53,8 +53,9 @@ final class StaleGets {
     if (!operation.suitsFollower || connections.size() < 2) return leader;
     findCurrent(operation.request, leader, connections);
     long limit = Long.MAX_VALUE;
-    for (Connection each : current) limit = Math.min(limit, each.distance.median + NEAR);
     boolean isHeavy = pending > LIGHT_GETS;
+    // Under load, the times of equally near replicas differ by as much as the times themselves.
+    for (Connection each : current) limit = Math.min(limit, (isHeavy ? 2 : 1) * each.distance.median + NEAR);
     Connection best = leader != null && leader.distance.fastest <= limit ? leader : null;
     if (best != null && !isHeavy) return best;
     for (Connection other : current) {

@@ -13,6 +13,8 @@ const folders = new Set(files.flatMap((path) => path.split('/').map((_, at, part
 /** Third-party names, placeholders, and names that a format reserves. */
 const OTHERS: ReadonlySet<string> = new Set([
   ...['example.mjs', 'map.mjs'],
+  // Settings of Node.js and nginx.
+  ...['NODE_USE_ENV_PROXY', 'max_fails'],
   // Written by `norikv prepare`.
   ...['install.sh', 'nodes/ID/install.sh'],
   // Mistaken names that the commands refuse.

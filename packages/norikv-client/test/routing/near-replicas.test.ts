@@ -40,7 +40,8 @@ const shares = (leader, follower) => {
 test.each([
   ['in one place', steady(1), steady(6), [64, 64]],
   ['in one place, with noise', [40, 9, 30, 25, 12, 60, 20], [1, 15, 2, 18, 30, 8, 22], [64, 64]],
-  ['beside the leader', steady(1), steady(7), [128, 0]],
+  ['in one place, under load', steady(40), steady(80), [64, 64]],
+  ['beside the leader', steady(1), steady(8), [128, 0]],
   ['beside the leader, with a pause', [1, 1, 1, 1, 300, 300, 1], steady(30), [128, 0]],
   ['beside the follower', steady(80), steady(2), [0, 128]],
   ['beside the follower, before the leader is measured', [80, 80], steady(2), [64, 64]],
@@ -59,7 +60,7 @@ test("checks that wait behind the client's own load make a replica far only grad
   await follower.measure(steady(30));
   await leader.measure(steady(80), () => shares(leader, follower));
   expect(shares(leader, follower)).toEqual([128, 0]);
-  await leader.measure(new Array(20).fill(80), () => shares(leader, follower));
+  await leader.measure(new Array(40).fill(80), () => shares(leader, follower));
   expect(shares(leader, follower)).toEqual([0, 128]);
 });
 

@@ -214,6 +214,19 @@ test('a plan can be abandoned, which names the torn transactions, even without i
   expect(await values()).toEqual(['1', '20']);
 });
 
+test.each([
+  ['without the logs', undefined],
+  ['after a gap', 'backup b --full'],
+])('a new plan finds the set that an abandoned one has torn, %s (rule 26)', async (_, backUp) => {
+  const { run, undo, values } = await interrupt();
+  const again = `${undo.replace('latest', 'b2')} --allow-gaps`;
+  await run('undo --from b --abandon --yes', 7);
+  if (backUp) await run(backUp);
+  expect(await run(again, 7)).toContain('is undone in part');
+  await run(`${again} --finish-transactions`);
+  expect(await values()).toEqual(['1', '20']);
+});
+
 test('an undo stops if another has begun since its plan (rule 26)', async () => {
   const { db, cwd, env, run } = await start();
   await run('backup b');

@@ -259,10 +259,10 @@ test('the example session of docs/cli.md prints what the page shows', async () =
       const expected = output.startsWith('norikv: NOT_FOUND') ? [3, '', output] : [0, output, ''];
       expect([code, text, stderr], args.join(' ')).toEqual(expected);
     }
-    // The session wrote one key, which activates one group and all its shards.
+    // The session's scan shows one instant, which activates every group.
     const { text } = await norikv(['status', '--endpoints', node.rpc]);
     expect(text).toMatch(/^scan indexes +\d+, .+ on disk, .+ in memory$/m);
-    expect(text).toMatch(/^raft groups +1 of 24 have data on this node\nshards +4[23] of 1024 /m);
+    expect(text).toMatch(/^raft groups +24 of 24 have data on this node\nshards +1024 of 1024 /m);
     expect(await node.stop()).toBe(0);
   });
 });

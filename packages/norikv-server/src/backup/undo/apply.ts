@@ -152,7 +152,8 @@ export class UndoRun {
     const isInParts = this.#isInParts(round[0]!.steps[0]!.txn);
     const errors: unknown[] = [];
     const fail = (error: unknown): void => void errors.push(error);
-    const sendAll = async (requests: readonly Request[]): Promise<void> => {
+    for (const requests of isInParts ? round.map((request) => [request]) : [round]) {
+      if (this.#options.scratch.environment.signal?.aborted) await this.#record();
       this.#options.scratch.environment.signal?.throwIfAborted();
       for (const { steps } of requests) this.#note(steps, isInParts ? 'part' : 'key');
       await this.#record();
@@ -165,14 +166,14 @@ export class UndoRun {
         }
       };
       await Promise.all(Array.from({ length: Math.min(requests.length, CONCURRENT_REQUESTS) }, work));
-    };
-    for (const requests of isInParts ? round.map((request) => [request]) : [round])
-      if (errors.length === 0) await sendAll(requests).catch(fail);
-    await this.#catchUp().catch(fail);
-    await this.#options.onLeft(this.#left.splice(0));
-    if (errors.length === 0) return;
-    await this.#record().catch(fail);
-    throw errors[0];
+      // Without the catch-up, the outcomes stay in doubt, so that a repeat looks for overtaken changes.
+      await this.#catchUp().catch((error: unknown) => {
+        fail(error);
+        this.#progress.reset();
+      });
+      await this.#options.onLeft(this.#left.splice(0));
+      if (errors.length > 0) await this.#record().finally(() => Promise.reject(errors[0]));
+    }
   }
 
   /** Notes keys that have their expected state. */

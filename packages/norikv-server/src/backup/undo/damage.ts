@@ -36,6 +36,8 @@ export class Damage {
   isOfUndo = true;
   /** That of the last write of an undo since. */
   setId = 0;
+  /** A write of unknown origin that has set the key back. An undo may have made it. */
+  unmarked: KeyChange | undefined;
   /** The writes of undos since, except each that the next has taken back. */
   readonly undos: KeyChange[] = [];
 
@@ -55,11 +57,15 @@ export class Damage {
       // An undo has seen every earlier delete of the keys that it has written.
       this.wasAbsentInGap = false;
     }
-    // Without its mark, going back still makes the set whole. But it counts as a later write, which it may be.
-    const mayBeUndo = this.later === 'nothing' && (change.origin.undo !== 'no' || change.isInGap);
-    const takesBack = mayBeUndo && undos.length > 0 && restores(change, undos.at(-1)!.before, nowMs);
+    // A write of unknown origin counts as an undo's for whether its set is whole, and otherwise as a later write.
+    const mayBeUndo = change.origin.undo !== 'no' || change.isInGap;
+    const isFirst = this.later === 'nothing';
+    const takesBack = isFirst && mayBeUndo && undos.length > 0 && restores(change, undos.at(-1)!.before, nowMs);
     if (takesBack) undos.pop();
-    if (this.later === 'nothing' && isUndo(change.origin)) {
+    else if (mayBeUndo && this.unmarked && restores(change, this.unmarked.before, nowMs)) this.unmarked = undefined;
+    else if (isFirst && mayBeUndo && !isUndo(change.origin) && restores(change, this.target, nowMs))
+      this.unmarked = change;
+    if (isFirst && isUndo(change.origin)) {
       if (!takesBack) undos.push(change);
     } else if (this.later !== 'replaced') {
       // That includes the delete of an absent key: without the damage, it would have deleted the old value.

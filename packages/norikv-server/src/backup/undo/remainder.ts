@@ -38,6 +38,8 @@ export class Remainder {
   readonly plan: UndoPlan;
   /** They make the changes again that writes of the plan have overtaken. */
   readonly repairs: ConditionalWrite[] = [];
+  /** A key of each set that was undone in part before the plan, and is again after going back. */
+  readonly tornBefore = new Map<number, Uint8Array>();
   readonly #isBack: boolean;
   readonly #nowMs: number;
 
@@ -61,8 +63,11 @@ export class Remainder {
     let text = '';
     let sequel: Sequel | undefined;
     const addKeysBefore = (end?: string): void => {
-      for (; next !== undefined && (end === undefined || next.text < end); next = keys.next().value)
+      for (; next !== undefined && (end === undefined || next.text < end); next = keys.next().value) {
         remainder.#add(next, next.text === text ? sequel : undefined);
+        if (isBack && header.torn.includes(next.step.txn))
+          remainder.tornBefore.set(next.step.txn, next.step.key.slice());
+      }
     };
     await history?.forEachChange((change) => {
       if (keyText(change.key) !== text) {
@@ -113,8 +118,9 @@ export class Remainder {
     const expected = version && state && { ...state, term: version.term, index: version.index };
     const write: Step = { ...step, action: step.action === 'rewrite' ? 'rewrite' : 'restore', expected, target: other };
     const reason = isInDoubt ? 'gap' : this.#reasonToLeave(write, sequel);
+    const overtaken = progress && (isUndone || undo) && this.#checkWritten(write, progress, sequel);
     if (isInDoubt || isUndone === this.#isBack) plan.add({ ...write, action: reason ?? actionAt(write, this.#nowMs) });
-    else plan.add({ ...write, txn: 0, action: (progress && this.#checkWritten(write, sequel ?? {})) ?? 'undone' });
+    else plan.add({ ...write, txn: 0, action: overtaken || 'undone' });
   }
 
   #reasonToLeave({ expected, target }: Step, sequel: Sequel | undefined): LeftReason | undefined {
@@ -132,11 +138,17 @@ export class Remainder {
     return mayBeUnseen && live(target, this.#nowMs) ? 'gap' : undefined;
   }
 
-  /** Returns a reason to list a key that the plan's last write has or may have revived. @param inverse that of the write */
-  #checkWritten({ key, expected, target }: Step, { last, previous }: Sequel): LeftReason | undefined {
-    if (expected === undefined || last === undefined || !isSame(last.after, expected) || last.kind !== 'put')
-      return undefined;
-    if (last.isInGap) return live(target, this.#nowMs) ? undefined : 'overtaken';
+  /** Returns a reason to list a key whose last write by the plan may have overtaken a change. It takes that write's inverse. */
+  #checkWritten(
+    { key, expected, target }: Step,
+    { doubt }: Progress,
+    sequel: Sequel | undefined,
+  ): LeftReason | undefined {
+    const { last, previous } = sequel ?? {};
+    if (expected === undefined || (sequel && (last?.kind !== 'put' || !isSame(last.after, expected)))) return undefined;
+    // Only the logs show the delete of an absent key. A run has looked for touches before it records an outcome.
+    if ((last === undefined || isUnknown(last)) && !live(target, this.#nowMs)) return 'overtaken';
+    if (last?.isInGap) return doubt === 'no' ? undefined : 'overtaken';
     if (previous === undefined || previous.isInGap || isUndo(previous.origin)) return undefined;
     const isDeleted = previous.kind === 'delete' && !isUnknown(previous);
     if (isDeleted || previous.kind === 'touch')

@@ -116,7 +116,7 @@ export class Selection {
   /** Returns whether the key is undone. */
   #markSet(damage: Damage): boolean {
     if (this.#history.isUnfinished(damage.setId)) this.plan.sets.mark(damage.txn, 'unfinished');
-    this.plan.sets.mark(damage.txn, damage.undos.length > 0 ? 'undone' : 'kept');
+    this.plan.sets.mark(damage.txn, damage.unmarked ? 'unmarked' : damage.undos.length > 0 ? 'undone' : 'kept');
     return damage.isUndone(this.#nowMs);
   }
 

@@ -23,6 +23,8 @@ const MARKS = {
   kept: 16,
   /** An undo may have sent only some of its requests for the set. */
   unfinished: 32,
+  /** A write of unknown origin has set a key back. */
+  unmarked: 64,
 } as const;
 
 /**
@@ -85,8 +87,8 @@ export class TxnSets {
 
   /** Whether some keys of the set are undone and others are not. Those may lie outside the selection. */
   isTorn(txn: number): boolean {
-    return (
-      this.has(txn, 'unfinished') && this.has(txn, 'undone') && (this.has(txn, 'kept') || this.has(txn, 'outside'))
-    );
+    const isBegun =
+      (this.has(txn, 'unfinished') && this.has(txn, 'undone')) || (this.has(txn, 'unmarked') && this.isLarge(txn));
+    return isBegun && (this.has(txn, 'kept') || this.has(txn, 'outside'));
   }
 }

@@ -1,5 +1,6 @@
 // Runs `norikv undo`: plans, asks, and applies.
 import { randomUUID } from 'node:crypto';
+import { systemClock } from 'nori-io';
 import type { NoriClient } from 'norikv-client';
 import { BackupError } from '../../backup/backup-error.js';
 import { LogGapError } from '../../backup/history/log-tail.js';
@@ -10,13 +11,14 @@ import type { Selection } from '../../backup/undo/selection.js';
 import { writeCount } from '../../backup/undo/step.js';
 import { unfinishedPlan } from '../../backup/undo/stored-plan.js';
 import { asWord } from '../../config/text.js';
-import { abortable } from '../../core/time/waiting.js';
+import { abortable, sleep } from '../../core/time/waiting.js';
 import { formatTime } from '../backup/time.js';
 import { ask } from '../deploy/terminal.js';
 import { CommandFailure, describeFailure, EXIT } from '../failure.js';
 import { exitEarly, writeError, writeJson, writeOut } from '../output.js';
 import { type SessionOptions, withClient } from '../session.js';
 import { withOutcome } from '../transfer/outcome.js';
+import { formatDuration } from '../units.js';
 import { type UndoFlags, wildcardAdvice } from './flags.js';
 import {
   type ArchiveSource,
@@ -43,6 +45,7 @@ import {
 } from './unfinished-undo.js';
 
 const SAMPLE_KEYS = 10;
+const LATE_REQUEST_MS = 10_000;
 
 export const runUndo = (flags: UndoFlags, session: SessionOptions): Promise<void> =>
   withClient(session, async (client) => {
@@ -84,7 +87,7 @@ class UndoCommand {
     try {
       this.#stored = await unfinishedPlan<StoredSelection>(this.#context.journal);
     } catch (error) {
-      if (flags.abandon && isUnreadable(error)) return this.#abandon(undefined, error);
+      if (flags.abandon && isUnreadable(error)) return this.#endPlan(undefined, error);
       throw isUnreadable(error) ? withOutcome(error, howToAbandon(flags)) : error;
     }
     const stored = this.#stored;
@@ -95,11 +98,11 @@ class UndoCommand {
         'No undo is unfinished. To take back one that has ended, back up, and undo the client that `norikv history` shows for it.',
       );
     }
-    if (flags.abandon)
-      return this.#tornSets(stored!).then(
-        (torn) => this.#abandon(torn),
-        (error) => (isUnreadable(error) ? this.#abandon(undefined, error) : Promise.reject(error)),
-      );
+    if (flags.goBack || flags.abandon) {
+      writeError(`Waiting ${formatDuration(LATE_REQUEST_MS)}, in case a request of the undo is still on its way.`);
+      await sleep(systemClock, LATE_REQUEST_MS);
+    }
+    if (flags.abandon) return this.#abandon(stored!);
     const failure = await this.#withWork((work, archive) => this.#undo(work, archive)).catch((error) => {
       throw this.#explained(error);
     });
@@ -157,6 +160,8 @@ class UndoCommand {
     else if (hasWork) await writeOut('This is only the plan: nothing was changed. Add --yes to apply it.\n');
     else if (!isTorn) await writeOut('There is nothing to undo.\n');
     if (!isTorn) return undefined;
+    if (applied && !work.isStored)
+      return undoIncomplete(`${describeTorn(plan.torn)}That was so before this undo. To finish, run it again.`);
     const rest = work.isStored ? waysOut(flags) : 'Nothing was changed.';
     return undoIncomplete(`${describeTorn(plan.torn)}${howToFinish(plan, applied)} ${rest}`);
   }
@@ -172,7 +177,7 @@ class UndoCommand {
     }
     if (hasUnfinishedWithoutPlan && forces === 'none') {
       throw undoIncomplete(
-        'Release 0.7.0 has left an undo unfinished. Finish it with the command of that release. If it has gone back or ended with --finish-transactions, add that option here.',
+        'Release 0.7.0 has left an undo unfinished. Finish it with the command of that release. If the nodes are upgraded already, or it has gone back or ended with --finish-transactions, run it here with --finish-transactions.',
       );
     }
     const selection = await work.select({ clients: options.client, forces, includesLocks: includeLocks }, options);
@@ -200,24 +205,39 @@ class UndoCommand {
   }
 
   /** Without the history, each set with a request in doubt counts as torn. */
-  async #tornSets(header: StoredHeader): Promise<UndoPlan['torn']> {
+  async #abandon(header: StoredHeader): Promise<void> {
     const { journal, source } = this.#context;
-    const tornIn = async (
+    let isRead = false;
+    const abandonWith = async (
       work: UndoWork | undefined,
       { scratch }: Pick<OpenArchive, 'scratch'>,
-    ): Promise<UndoPlan['torn']> =>
-      (await Remainder.of({ journal, header }, work?.history, scratch, { isBack: false, forces: 'none' })).plan.torn;
-    return this.#withWork(tornIn).catch((error: { readonly code?: unknown }) => {
-      if (error.code === 'CANCELLED') throw error;
-      return withScratch(source.tempDir, (scratch) => tornIn(undefined, { scratch }));
-    });
+    ): Promise<void> => {
+      const remainder = await Remainder.of({ journal, header }, work?.history, scratch, {
+        isBack: false,
+        forces: 'none',
+      });
+      isRead = true;
+      await this.#endPlan(remainder, undefined);
+    };
+    await this.#withWork(abandonWith)
+      .catch((error: { readonly code?: unknown }) => {
+        if (isRead || error.code === 'CANCELLED') throw error;
+        return withScratch(source.tempDir, (scratch) => abandonWith(undefined, { scratch }));
+      })
+      .catch((error: unknown) =>
+        !isRead && isUnreadable(error) ? this.#endPlan(undefined, error) : Promise.reject(error),
+      );
   }
 
-  /** @param torn undefined if `error` keeps the plan from being read */
-  async #abandon(torn: UndoPlan['torn'] | undefined, error?: Error): Promise<void> {
-    const isJson = this.#context.session.output === 'json';
+  /** @param remainder undefined if `error` keeps the plan from being read */
+  async #endPlan(remainder: Remainder | undefined, error: Error | undefined): Promise<void> {
+    const { output } = this.#context.session;
+    const isJson = output === 'json';
+    const torn = remainder?.plan.torn;
+    await printSteps(remainder?.plan.left ?? [], output);
     if (!isJson) for (const entry of torn ?? []) await writeOut(`${describeTorn(new Map([entry])).trim()}\n`);
     const abandoned = this.#flags.yes ?? (await confirm('Abandon the unfinished undo?'));
+    for (const repair of (abandoned && remainder?.repairs) || []) await this.#work!.cluster.write([repair]);
     if (abandoned) await this.#context.journal.end();
     if (isJson) await writeJson({ abandoned, ...tornJson(torn) });
     else
@@ -251,7 +271,7 @@ class UndoCommand {
     const repeat = lacksLogs ? '' : 'To continue, repeat the command. ';
     return withOutcome(
       cause,
-      `So far: ${countsText(work.run.counts)}. ${describeTorn(work.plan.torn, 'may be')}${repeat}${waysOut(flags)}`,
+      `So far: ${countsText(work.run.counts)}. ${describeTorn(work.plan.torn, 'may be')}${repeat}${code === 'UNDO_CONFLICT' ? '' : waysOut(flags)}`.trimEnd(),
     );
   }
 }

@@ -39,7 +39,7 @@ export class UndoWork {
   isStored = false;
   readonly #setting: UndoSetting;
   #header!: PlanHeader;
-  #repairs: Remainder['repairs'] = [];
+  #remainder: Remainder | undefined;
   #isBack = false;
 
   private constructor(setting: UndoSetting, cluster: LiveCluster, history: History) {
@@ -67,7 +67,7 @@ export class UndoWork {
       startedMs: scratch.environment.clock.now(),
       txnCount: this.history.txnCount,
       firstSetId: randomInt(SET_ID_LIMIT),
-      torn: [...selection.plan.torn.keys()],
+      torn: [...selection.plan.torn.keys(), ...selection.plan.forced.keys()],
     };
     this.#adopt(selection.plan);
     return selection;
@@ -77,9 +77,8 @@ export class UndoWork {
     this.isStored = true;
     this.#header = header;
     this.#isBack = isBack;
-    const { plan, repairs } = await this.cluster.following(() => this.#remainder(this.history, forces));
-    this.#repairs = repairs;
-    this.#adopt(plan);
+    this.#remainder = await this.cluster.following(() => this.#remainderIn(this.history, forces));
+    this.#adopt(this.#remainder.plan);
   }
 
   /** Whether a new plan could never end, because it must leave a set that is undone in part. */
@@ -109,7 +108,7 @@ export class UndoWork {
     });
     this.run = run;
     try {
-      for (const repair of this.#repairs) await cluster.write([repair]);
+      for (const repair of this.#remainder?.repairs ?? []) await cluster.write([repair]);
       await run.run();
     } catch (error) {
       this.isStored ||= run.hasBegun;
@@ -120,12 +119,14 @@ export class UndoWork {
     }
     this.isStored = true;
     if (await cluster.mayHaveDeletes()) await this.#deleteAgain(run, onLeft);
-    if (plan.torn.size === 0) await this.#end();
+    if (plan.torn.size > 0) return;
+    await this.#end();
+    for (const [txn, key] of this.#remainder?.tornBefore ?? []) plan.torn.set(txn, key);
   }
 
   /** The delete of an absent key fails no condition, and only the logs show whether one has preceded a restore. */
   async #deleteAgain({ counts }: UndoRun, onLeft: (steps: readonly Step[]) => Promise<void>): Promise<void> {
-    const { repairs } = await this.#remainder(await historyOf(this.#setting, this.cluster.archive), 'none');
+    const { repairs } = await this.#remainderIn(await historyOf(this.#setting, this.cluster.archive), 'none');
     for (const repair of repairs) {
       if (typeof (await this.cluster.write([repair])) === 'number' || repair.kind !== 'delete') continue;
       counts.restore--;
@@ -134,7 +135,7 @@ export class UndoWork {
     }
   }
 
-  #remainder(history: History, forces: ForcedSets): Promise<Remainder> {
+  #remainderIn(history: History, forces: ForcedSets): Promise<Remainder> {
     const { journal, scratch } = this.#setting;
     return Remainder.of({ journal, header: this.#header }, history, scratch, { isBack: this.#isBack, forces });
   }

@@ -56,6 +56,35 @@ test('a repeat makes the changes again that a killed undo has overtaken (rule 26
   expect(entries).toMatchObject([{ key: keys[1], value: 'old', expiresAtMs: expect.any(Number) }]);
 });
 
+test.each([
+  ['back', { isBack: true }],
+  ['gap', {}],
+])('no touch that a killed undo has overtaken is lost in silence: %s (rule 26)', async (kind, choices) => {
+  const name = `raced-${kind}`;
+  const key = `${name}:k`;
+  await good.put(key, 'old');
+  const incident = await during(name, () => bad.put(key, 'bad'));
+  const { apply } = await planOf(name, `${name}:`, incident);
+  await expect(apply(() => good.touch(key, { ttlMs: HOUR_MS }), interruptAfter(0))).rejects.toThrow('lost');
+  if (kind === 'gap') await backUp(name, '--full');
+  expect(await undo(name, { ...incident, ...choices })).toMatchObject({ left: [key] });
+  if (kind === 'back')
+    expect(await good.get(key, { withExpiry: true })).toHaveProperty('expiresAtMs', expect.any(Number));
+});
+
+test('going back reports a set that was torn before its plan (rule 26)', async () => {
+  const keys = Array.from({ length: 1200 }, (_, at) => `before:${at}`);
+  const incident = await during('before', () =>
+    putAll(keys.slice(0, 700), 'bad').then(() => putAll(keys.slice(699), 'bad')),
+  );
+  const interrupt = (choices) => expect(undo('before', choices, interruptAfter(1))).rejects.toThrow('lost');
+  await interrupt(incident);
+  // Another selection makes the harness abandon the plan.
+  const again = { ...incident, clients: [''] };
+  await interrupt(again);
+  expect(await undo('before', { ...again, isBack: true })).toMatchObject({ restore: 500, torn: 1, isStored: false });
+});
+
 test('a period that began too late is widened after an undo of its undo', async () => {
   await good.put('late:k', 'old');
   const { from } = await during('late', () => bad.put('late:k', 'bad 1'));

@@ -43,7 +43,9 @@ let latest: { readonly report: ActivityJson; readonly status: string } | undefin
 
 export const Activity = () => {
   const [report, setReport] = useState(latest?.report);
-  const [status, setStatus] = useState(latest?.status ?? 'Shows the busiest keys and clients, conflicts and locks. Needs an admin.');
+  const [status, setStatus] = useState(
+    latest?.status ?? 'Shows the busiest keys and clients, conflicts and locks. Needs an admin.',
+  );
   const [problem, setProblem] = useState(latest && describeMissing(latest.report));
   const [isBusy, setBusy] = useState(false);
   const sample = async (): Promise<void> => {

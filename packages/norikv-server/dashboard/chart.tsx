@@ -57,7 +57,10 @@ export const Chart = ({ model, title, value, format }: ChartProps) => {
   const names = nodes.join('\n');
   const tables = nodes.map((nodeId) => tableOf(model.samples.get(nodeId) ?? [], value));
   const data = tables.some(([times]) => times.length > 0)
-    ? uPlot.join(tables, tables.map(() => [EXPAND_NULLS, EXPAND_NULLS]))
+    ? uPlot.join(
+        tables,
+        tables.map(() => [EXPAND_NULLS, EXPAND_NULLS]),
+      )
     : ([[], ...tables.map(() => [])] as uPlot.AlignedData);
   const latest = useRef(data);
   latest.current = data;
@@ -95,7 +98,12 @@ export const Chart = ({ model, title, value, format }: ChartProps) => {
           ],
           series: [
             {},
-            ...nodes.map((label, at) => ({ label, stroke: colorOf(at), width: 1.5, points: { show: false, size: 5, fill: colorOf(at), filter: singlePoints } })),
+            ...nodes.map((label, at) => ({
+              label,
+              stroke: colorOf(at),
+              width: 1.5,
+              points: { show: false, size: 5, fill: colorOf(at), filter: singlePoints },
+            })),
           ],
         },
         latest.current,

@@ -59,7 +59,12 @@ export const Events = ({ model }: { readonly model: Model }) => {
     <section class="card">
       <h2>Events in the last hour</h2>
       <label class="choice">
-        <input type="checkbox" checked={onlyBad} onChange={() => setParams(onlyBad ? {} : { problems: '' }, 'replace')} /> Problems only
+        <input
+          type="checkbox"
+          checked={onlyBad}
+          onChange={() => setParams(onlyBad ? {} : { problems: '' }, 'replace')}
+        />{' '}
+        Problems only
       </label>
       <EventList model={model} incidents={model.incidents.filter(({ isBad }) => isBad || !onlyBad)} />
     </section>

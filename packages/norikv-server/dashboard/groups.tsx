@@ -64,7 +64,9 @@ export const Groups = ({ model }: { readonly model: Model }) => {
               : `Shards ${group.firstShard} to ${group.firstShard + group.shards - 1}`}
             : led by <b>{nameOf(group.leader)}</b>
             {group.term > 0 && ` in term ${count(group.term)}`}; replicas on{' '}
-            {group.replicas.map((at) => nameOf(at) + (isLearner(nodes[at]?.report, group.firstShard) ? ' (receiving)' : '')).join(', ') || 'no node'}
+            {group.replicas
+              .map((at) => nameOf(at) + (isLearner(nodes[at]?.report, group.firstShard) ? ' (receiving)' : ''))
+              .join(', ') || 'no node'}
             {group.replicas.filter((at) => nodes[at]?.state === 'alive').length <
               Math.min(replicationFactor, nodes.length) && <span class="bad"> (under-replicated)</span>}
             .

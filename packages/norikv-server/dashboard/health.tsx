@@ -17,7 +17,8 @@ const summaryOf = ({ problems, nodes }: ClusterReport): Summary => {
   if (!problems.every(isProgress)) return { mood: 'warn', text: 'Degraded' };
   if (problems.length > 0) return { mood: 'warn', text: 'Work in progress' };
   // A problem is reported only after a few seconds. Show an unreachable node at once.
-  if (silent !== undefined) return { mood: 'warn', text: `Node ${silent.nodeId} is ${silent.state === 'left' ? 'stopped' : 'unreachable'}` };
+  if (silent !== undefined)
+    return { mood: 'warn', text: `Node ${silent.nodeId} is ${silent.state === 'left' ? 'stopped' : 'unreachable'}` };
   // A node without a report counts as ready.
   return nodes.some(({ report }) => report?.ready === false)
     ? { mood: 'warn', text: 'Not all nodes are ready' }

@@ -92,7 +92,11 @@ export const Keys = () => {
   const latest = useRef({ list: 0, value: 0 }).current;
 
   /** Shows the outcome of `work`, unless a later request of its kind has replaced it. */
-  const load = async <T,>(kind: keyof typeof latest, work: () => Promise<T>, show: (result: T) => void): Promise<void> => {
+  const load = async <T,>(
+    kind: keyof typeof latest,
+    work: () => Promise<T>,
+    show: (result: T) => void,
+  ): Promise<void> => {
     const number = ++latest[kind];
     setProblem('');
     if (kind === 'list') setBusy(true);
@@ -136,7 +140,10 @@ export const Keys = () => {
   const isChosen = (entry: Key): boolean => entry.key === key && entry.keyBase64 === keyBase64;
   const choose = (entry: Key): void => {
     if (isChosen(entry)) setReads(reads + 1);
-    setParams({ prefix: prefix!, ...(entry.key === undefined ? { keyBase64: entry.keyBase64! } : { key: entry.key }) }, 'assign');
+    setParams(
+      { prefix: prefix!, ...(entry.key === undefined ? { keyBase64: entry.keyBase64! } : { key: entry.key }) },
+      'assign',
+    );
   };
   const { entries, next } = page ?? {};
   const shown = value !== undefined && <Value value={value} />;

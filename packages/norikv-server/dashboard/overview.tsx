@@ -3,7 +3,16 @@ import { Chart } from './chart.js';
 import { EventList } from './events.js';
 import { count, milliseconds, share } from './format.js';
 import type { Model } from './model.js';
-import { backupAge, certificateExpiry, featureLevel, type Indicator, leaders, replicas, safeToStop, securityMode } from './operations.js';
+import {
+  backupAge,
+  certificateExpiry,
+  featureLevel,
+  type Indicator,
+  leaders,
+  replicas,
+  safeToStop,
+  securityMode,
+} from './operations.js';
 
 const Tile = ({ name, value, note, mood }: { readonly name: string } & Indicator) => (
   <div class="tile">

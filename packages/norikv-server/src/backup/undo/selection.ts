@@ -5,6 +5,7 @@ import { isUndo } from '../history/undo-mark.js';
 import { areAlike, Damage } from './damage.js';
 import { type ForcedSets, UndoPlan } from './plan.js';
 import { type Action, isWrite } from './step.js';
+import { weightOf } from './txn-sets.js';
 
 const CLIENTS_MAX = 1000;
 
@@ -116,7 +117,7 @@ export class Selection {
   /** Returns whether the key is undone. */
   #markSet(damage: Damage): boolean {
     if (this.#history.isUnfinished(damage.setId)) this.plan.sets.mark(damage.txn, 'unfinished');
-    this.plan.sets.mark(damage.txn, damage.unmarked ? 'unmarked' : damage.undos.length > 0 ? 'undone' : 'kept');
+    this.plan.sets.mark(damage.txn, damage.undos.length > 0 ? 'undone' : 'kept');
     return damage.isUndone(this.#nowMs);
   }
 
@@ -133,7 +134,10 @@ export class Selection {
     this.meetsOtherUndo ||= action === 'changed' && damage.undos.length > 0;
     this.#damage = undefined;
     this.#isSelectedInGap = false;
-    this.plan.add({ key, action, txn, expected, target });
+    const step = { key, action, txn, expected, target };
+    if (damage.unmarked && txn !== 0) this.plan.sets.addUnmarked(txn, weightOf(step));
+    else if (damage.later === 'nothing' && damage.undos.length === 0) this.plan.sets.mark(txn, 'untouched');
+    this.plan.add(step);
   }
 
   #actionFor(damage: Damage): Action {

@@ -23,8 +23,8 @@ const MARKS = {
   kept: 16,
   /** An undo may have sent only some of its requests for the set. */
   unfinished: 32,
-  /** A write of unknown origin has set a key back. */
-  unmarked: 64,
+  /** Nothing has written a key since its selected writes. */
+  untouched: 64,
 } as const;
 
 /**
@@ -36,6 +36,8 @@ export class TxnSets {
   readonly #parents: Uint32Array;
   readonly #marks: Uint8Array;
   readonly #weights: Float32Array;
+  /** By root: the weight of the keys that writes of unknown origin have set back. */
+  readonly #unmarked = new Map<number, number>();
 
   constructor(txnCount: number) {
     this.#parents = new Uint32Array(txnCount + 1);
@@ -59,7 +61,13 @@ export class TxnSets {
     this.#parents[other] = root;
     this.#marks[root]! |= this.#marks[other]!;
     this.#weights[root]! += this.#weights[other]!;
+    if (this.#unmarked.has(other)) this.addUnmarked(root, this.#unmarked.get(other)!);
     return root;
+  }
+
+  addUnmarked(txn: number, weight: number): void {
+    const root = this.rootOf(txn);
+    this.#unmarked.set(root, (this.#unmarked.get(root) ?? 0) + weight);
   }
 
   mark(txn: number, mark: keyof typeof MARKS): void {
@@ -87,8 +95,11 @@ export class TxnSets {
 
   /** Whether some keys of the set are undone and others are not. Those may lie outside the selection. */
   isTorn(txn: number): boolean {
-    const isBegun =
-      (this.has(txn, 'unfinished') && this.has(txn, 'undone')) || (this.has(txn, 'unmarked') && this.isLarge(txn));
-    return isBegun && (this.has(txn, 'kept') || this.has(txn, 'outside'));
+    // An application may set back a few keys by chance, but not a good part of a request.
+    const isBegunUnseen = this.isLarge(txn) && (this.#unmarked.get(this.rootOf(txn)) ?? 0) > REQUEST_WEIGHT / 4;
+    if (isBegunUnseen && this.has(txn, 'untouched')) return true;
+    return (
+      this.has(txn, 'unfinished') && this.has(txn, 'undone') && (this.has(txn, 'kept') || this.has(txn, 'outside'))
+    );
   }
 }

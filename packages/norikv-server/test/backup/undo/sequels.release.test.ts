@@ -69,7 +69,10 @@ test.each([
   if (kind === 'gap') await backUp(name, '--full');
   expect(await undo(name, { ...incident, ...choices })).toMatchObject({ left: [key] });
   if (kind === 'back')
-    expect((await good.page({ prefix: key, withExpiry: true })).entries[0]).toHaveProperty('expiresAtMs', expect.any(Number));
+    expect((await good.page({ prefix: key, withExpiry: true })).entries[0]).toHaveProperty(
+      'expiresAtMs',
+      expect.any(Number),
+    );
 });
 
 test('going back reports a set that was torn before its plan (rule 26)', async () => {

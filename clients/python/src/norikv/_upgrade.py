@@ -91,8 +91,8 @@ class Upgrade(threading.Thread):
         A busy stream is held back briefly, so that its operations in flight can end.
         """
         frames = self.stream.frames
-        if self._is_open and frames.attempts and (now := time.monotonic()) >= self._next_hold:
-            while frames.attempts and time.monotonic() < now + _HOLD:
+        if self._is_open and frames.attempts and (now := monotonic()) >= self._next_hold:
+            while frames.attempts and monotonic() < now + _HOLD:
                 work.wait(0.001)
             self._next_hold, self._hold_pause = now + self._hold_pause, 2 * self._hold_pause
         with self._lock:

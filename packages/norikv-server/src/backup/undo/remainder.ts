@@ -8,6 +8,7 @@ import type { UndoJournal } from '../repository/undo-journal.js';
 import { type ConditionalWrite, repeatOf } from './apply.js';
 import { areAlike } from './damage.js';
 import { type ForcedSets, UndoPlan } from './plan.js';
+import type { Progress } from './progress.js';
 import { actionAt, isLeft, type LeftReason, type Step } from './step.js';
 import { type PlanHeader, readPlan, type StoredKey } from './stored-plan.js';
 
@@ -31,7 +32,7 @@ const isSame = (a: Version | undefined, b: Version | undefined): boolean =>
  * The journal lacks the outcome of the requests that were in flight, and all that other clients have done since. So:
  *
  *  1. Read the steps and the history side by side, in the order of the keys.
- *  2. A request in doubt was applied if the log has its mark. Where the log is missing, the key's state decides.
+ *  2. A request in doubt was applied if the log has its mark. Where the log is missing, its keys' states decide.
  *  3. Leave a key that another client has changed, and an absent one that it may have deleted unseen.
  */
 export class Remainder {
@@ -42,8 +43,12 @@ export class Remainder {
   readonly tornBefore = new Map<number, Uint8Array>();
   readonly #isBack: boolean;
   readonly #nowMs: number;
+  /** The requests in doubt of which a key is unchanged, and those of which one has its new value. */
+  readonly #unapplied: Set<string>;
+  readonly #guessed = new Set<string>();
 
-  private constructor(plan: UndoPlan, isBack: boolean, nowMs: number) {
+  private constructor(plan: UndoPlan, isBack: boolean, nowMs: number, unapplied: Set<string>) {
+    this.#unapplied = unapplied;
     this.plan = plan;
     this.#isBack = isBack;
     this.#nowMs = nowMs;
@@ -55,9 +60,10 @@ export class Remainder {
     history: History | undefined,
     scratch: ScratchSpace,
     { isBack, forces }: { readonly isBack: boolean; readonly forces: ForcedSets },
+    unapplied: Set<string> = new Set(),
   ): Promise<Remainder> {
     const plan = await UndoPlan.open(scratch, header.txnCount);
-    const remainder = new Remainder(plan, isBack, scratch.environment.clock.now());
+    const remainder = new Remainder(plan, isBack, scratch.environment.clock.now(), unapplied);
     const keys = await readPlan(journal, scratch);
     let next = keys.next().value;
     let text = '';
@@ -78,13 +84,16 @@ export class Remainder {
       if (change.origin.phase === 'after') follow(sequel!, change);
     });
     addKeysBefore();
+    // An application has written the new value of a key, which only a later key of that request has shown.
+    if (!remainder.#guessed.isDisjointFrom(unapplied))
+      return Remainder.of({ journal, header }, history, scratch, { isBack, forces }, unapplied);
     for (const txn of isBack ? [] : header.torn) plan.sets.mark(txn, 'undone');
     await plan.end(forces);
     return remainder;
   }
 
   /** @param sequel undefined if the history lacks the key, as after a prune */
-  #add({ step, progress }: StoredKey, sequel: Sequel | undefined): void {
+  #add({ step, progress, record }: StoredKey, sequel: Sequel | undefined): void {
     const { plan } = this;
     if (isLeft(step.action)) {
       if (!this.#isBack) plan.add({ ...step, txn: 0 });
@@ -94,12 +103,17 @@ export class Remainder {
     let { isUndone, version } = progress ?? { isUndone: false, version: step.expected };
     let isInDoubt = progress !== undefined && progress.doubt !== 'no';
     if (isInDoubt && sequel !== undefined) {
-      const hasMoved = last !== undefined && isUnknown(last) && !isSame(last.after, version);
+      const request = `${step.txn} ${record}`;
+      const mayBeApplied = !this.#unapplied.has(request);
+      const hasMoved = mayBeApplied && last !== undefined && isUnknown(last) && !isSame(last.after, version);
       const isAtGoal = hasMoved && areAlike(last.after, isUndone ? step.expected : step.target);
       const own = undo !== undefined && !isSame(undo.after, version) ? undo : isAtGoal ? last : undefined;
       // A key that is absent on both sides of a gap may have been restored and deleted in it.
-      const mayHideWrite = !!last?.isInGap && last.after === undefined && step.action !== 'rewrite';
+      const mayHideWrite = mayBeApplied && !!last?.isInGap && last.after === undefined && step.action !== 'rewrite';
       isInDoubt = own === undefined && (hasMoved || mayHideWrite);
+      if (isAtGoal) this.#guessed.add(request);
+      if (step.txn !== 0 && version !== undefined && (last === undefined || isSame(last.after, version)))
+        this.#unapplied.add(request);
       if (own !== undefined) {
         isUndone = !isUndone;
         version = own.after;

@@ -24,6 +24,8 @@ export interface StoredKey {
   readonly text: string;
   readonly step: Step;
   readonly progress: Progress | undefined;
+  /** Numbers the record of that progress. Its keys of one set were sent in one request. */
+  readonly record: number;
 }
 
 export const storePlan = async (journal: UndoJournal, header: PlanHeader, plan: UndoPlan): Promise<void> => {
@@ -52,12 +54,18 @@ export const readPlan = async (
   scratch: ScratchSpace,
 ): Promise<Iterator<StoredKey, undefined>> => {
   const sort = await scratch.newSort();
+  const to = new ByteWriter();
+  let count = 0;
   for await (const { kind, data } of journal.records()) {
+    count++;
     scratch.environment.signal?.throwIfAborted();
     for (const from = new ByteReader(data); from.remaining > 0; ) {
       const start = data.length - from.remaining;
       const { key } = kind === 'steps' ? readStep(from) : readProgress(from);
-      sort.add(key, data.subarray(start, data.length - from.remaining));
+      to.reset();
+      to.varint(count);
+      to.bytes(data.subarray(start, data.length - from.remaining));
+      sort.add(key, to.view());
     }
   }
   // The sort is stable, so a key's step precedes its progress.
@@ -65,11 +73,12 @@ export const readPlan = async (
     let last: StoredKey | undefined;
     for (const { text, data } of sort.sorted()) {
       const from = new ByteReader(data);
+      const record = from.varint();
       if (last !== undefined && last.text !== text) yield last;
       last =
         last?.text === text
-          ? { ...last, progress: readProgress(from) }
-          : { text, step: readStep(from), progress: undefined };
+          ? { ...last, record, progress: readProgress(from) }
+          : { text, record, step: readStep(from), progress: undefined };
     }
     if (last !== undefined) yield last;
   })();

@@ -2,11 +2,9 @@
 
 import asyncio
 import contextvars
-import glob
 import inspect
 import json
 import math
-import os
 import re
 import sys
 import threading
@@ -15,7 +13,7 @@ from collections.abc import Callable
 from concurrent.futures import CancelledError, ThreadPoolExecutor
 from contextlib import AbstractContextManager, AsyncExitStack, ExitStack, nullcontext
 from datetime import datetime, timedelta, timezone
-from typing import Any, Optional, Union
+from typing import Any
 
 import norikv
 import norikv.keys
@@ -74,14 +72,14 @@ LOCKS: dict[str, Any] = {}
 def invoke(db: Any, op: str, request: Request) -> Any:
     """Returns the SDK's result, which for the asyncio client may be awaitable."""
 
-    def increment(entry: Optional[Entry]) -> Any:
+    def increment(entry: Entry | None) -> Any:
         if "action" in request:
             return norikv.UpdateAction(request["action"])
         if request.get("fail"):
             raise CallbackError("the function failed")
         return str(1 if entry is None else int(entry.value) + 1)
 
-    async def increment_after_outside(entry: Optional[Entry]) -> Any:
+    async def increment_after_outside(entry: Entry | None) -> Any:
         await resolved(invoke(db, request["outside"]["op"], request["outside"]))
         return increment(entry)
 
@@ -266,7 +264,7 @@ HANDLE_OPS: dict[str, Callable[[str], Any]] = {
 """The requests that need only the name of a watch or lock."""
 
 
-def traced(traceparent: Optional[str]) -> AbstractContextManager[Any]:
+def traced(traceparent: str | None) -> AbstractContextManager[Any]:
     """Makes a span context active. Only a request that needs OpenTelemetry loads it."""
     if traceparent is None:
         return nullcontext()
@@ -288,7 +286,7 @@ def present(**fields: Any) -> Request:
     return {name: value for name, value in fields.items() if value is not None}
 
 
-def expiry_ms(result: Any) -> Optional[int]:
+def expiry_ms(result: Any) -> int | None:
     return result.expires_at and round(result.expires_at * 1000)
 
 
@@ -324,11 +322,11 @@ def written(result: Any) -> Request:
     return {"version": str(result)}
 
 
-def found(entry: Optional[Entry]) -> Request:
+def found(entry: Entry | None) -> Request:
     return {"value": None} if entry is None else {"value": encode(entry.value), **versioned(entry)}
 
 
-def scanned(entry: Union[Entry, norikv.KeyEntry]) -> Request:
+def scanned(entry: Entry | norikv.KeyEntry) -> Request:
     fields = found(entry) if isinstance(entry, Entry) else present(expiresAtMs=expiry_ms(entry))
     return {"key": encode(entry.key), **fields}
 
@@ -490,8 +488,6 @@ async def with_asyncio(endpoints: list[str]) -> None:
 
 
 if __name__ == "__main__":
-    # The system's Python has the oldest grpcio, and borrows OpenTelemetry from the virtual environment.
-    sys.path += glob.glob(os.path.join(os.path.dirname(__file__), ".venv/lib/*/site-packages"))
     if sys.argv[1] == "threads":
         with_threads(sys.argv[2:])
     else:

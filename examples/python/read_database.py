@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Prints the live entries of a closed nori-lsm database as key<TAB>value in hex. Written only from docs/formats.
 
-    python3 read_database.py DIRECTORY [KEYSPACE]        verifies all checksums; needs only Python 3.8
+    python3 read_database.py DIRECTORY [KEYSPACE]        verifies all checksums; needs no library
 
 It shows what a reader in any language must parse: CURRENT, manifest, SSTables and WAL. It loads all data into memory.
 """

@@ -7,7 +7,7 @@ import { type DirectoryLock, nodeFileSystem } from '../../packages/nori-io/src/i
 import { until } from '../../packages/nori-testkit/src/index.js';
 // @ts-expect-error a script without declarations
 import { TOOLCHAINS } from '../../scripts/test/toolchains.mjs';
-import { lacking, runs } from '../support/prerequisites.js';
+import { lacking } from '../support/prerequisites.js';
 import { root } from '../support/workspace.js';
 
 export interface Toolchain {
@@ -91,13 +91,9 @@ const GO = toolchain('go');
 const PYTHON = toolchain('python');
 const JAVA = toolchain('java');
 
-const VENV = 'clients/python/.venv/bin/python';
-/** Debian's grpcio and protobuf are the oldest supported versions, so one client uses them if they are installed. */
-const OLDEST = runs('/usr/bin/python3', '-c', 'import google.protobuf, grpc') ? '/usr/bin/python3' : VENV;
-
-const python = (interpreter: string, client: string): string[] => [
+const python = (client: string): string[] => [
   ...['env', 'PYTHONPATH=clients/python/src'],
-  ...[interpreter, 'clients/python/conformance.py', client],
+  ...['clients/python/.venv/bin/python', 'clients/python/conformance.py', client],
 ];
 const node = (entry: string): string[] => [process.execPath, 'test/clients/node-driver.mjs', entry];
 
@@ -137,14 +133,14 @@ const ALL: readonly TestedClient[] = [
     id: 'python',
     name: 'Python, asyncio',
     toolchain: PYTHON,
-    driver: python(VENV, 'asyncio'),
+    driver: python('asyncio'),
     without: ['limited counts', 'cluster views'],
   },
   {
     id: 'python',
     name: 'Python, threads',
     toolchain: PYTHON,
-    driver: python(OLDEST, 'threads'),
+    driver: python('threads'),
     without: ['limited counts', 'cancellation', 'cluster views'],
   },
   {

@@ -36,9 +36,9 @@ class Client:
         *,
         timeout: Seconds = 10.0,
         connect_timeout: Seconds = 3.0,
-        tls: Union[bool, Tls, None] = None,
-        token: Optional[Token] = None,
-        cluster_id: Optional[str] = None,
+        tls: bool | Tls | None = None,
+        token: Token | None = None,
+        cluster_id: str | None = None,
         pending_operations_max: int = OPERATIONS_MAX,
         pending_bytes_max: int = BYTES_MAX,
         lazy: bool = False,
@@ -66,10 +66,10 @@ class Client:
         """Disconnects. Pending operations fail with ``CLIENT_CLOSED``, sent writes with ``OUTCOME_UNKNOWN``."""
         join(self._close())
 
-    def __enter__(self) -> "Client":
+    def __enter__(self) -> Client:
         return self
 
-    def _drive(self, plan: Plan[Result]) -> Result:
+    def _drive[Result](self, plan: Plan[Result]) -> Result:
         """Performs the waits of a plan, and returns its result."""
         try:
             while True:

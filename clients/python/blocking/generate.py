@@ -13,7 +13,6 @@ import sys
 import tempfile
 from collections.abc import Iterator
 from pathlib import Path
-from typing import Union
 
 import unasync
 
@@ -26,8 +25,7 @@ NAMES = {
     "wait_async": "wait",
 }
 PHRASES = {
-    r", Awaitable\[(Bytes|Union\[Bytes, UpdateAction\])\]": "",
-    r"Union\[Bytes\]": "Bytes",
+    r" \| Awaitable\[Bytes( \| UpdateAction)?\]": "",
     r"\bAcquiring\[(\w+)\]": r"\1",
     r"\bAcquiring\(": "(",
     r"TxWrites\[Buffered\]": "TxWrites[None]",
@@ -39,7 +37,7 @@ PHRASES = {
 }
 MARK = "# asyncio only"
 
-Scope = Union[ast.Module, ast.ClassDef]
+Scope = ast.Module | ast.ClassDef
 Edit = tuple[slice, list[str]]
 
 

@@ -7,7 +7,7 @@ import time
 import unittest
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
-from typing import Any, Optional
+from typing import Any
 
 import grpc
 from google.protobuf import any_pb2
@@ -69,7 +69,7 @@ class FakeNode:
     The test supplies the responses of each watch, which appears in ``watches``.
     """
 
-    def __init__(self, test: unittest.TestCase, token: Optional[str] = None) -> None:
+    def __init__(self, test: unittest.TestCase, token: str | None = None) -> None:
         self.frames: list[Any] = []
         self.silent_keys: queue.Queue[bytes] = queue.Queue()
         self.watches: queue.Queue[FakeWatch] = queue.Queue()

@@ -117,7 +117,7 @@ class WatchTest(NodesTest):
             self.assertRaises(norikv.ClusterMismatchError, list, watch)
 
     def test_the_service_discovery_example_prints_what_its_readme_shows(self) -> None:
-        def start(*arguments: str) -> "subprocess.Popen[str]":
+        def start(*arguments: str) -> subprocess.Popen[str]:
             command, env = [sys.executable, EXAMPLE / "discovery.py", *arguments], os.environ | {"TTL_MS": "1000"}
             process = subprocess.Popen(command, env=env, stdout=subprocess.PIPE, text=True)
             self.addCleanup(process.communicate)
@@ -133,7 +133,7 @@ class WatchTest(NodesTest):
 
 
 class LockTest(NodesTest):
-    def enqueue(self, db: norikv.Client) -> "Future[norikv.Version]":
+    def enqueue(self, db: norikv.Client) -> Future[norikv.Version]:
         def take_turn() -> norikv.Version:
             with db.lock(self.key, ttl=HOUR) as lock:
                 return lock.token

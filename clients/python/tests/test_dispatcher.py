@@ -5,7 +5,7 @@ import unittest
 import weakref
 from collections.abc import Sequence
 from functools import partial
-from typing import Any, Optional, get_type_hints
+from typing import Any, get_type_hints
 from unittest import mock
 
 from fake_node import NUMBERS
@@ -52,7 +52,7 @@ class DispatcherTest(unittest.TestCase):
         frame = self.dispatcher.take(stream)
         return None if frame is None else OperationFrame.FromString(frame)
 
-    def respond(self, stream: Stream, frame: Any, code: Optional[str] = None, **detail: int) -> None:
+    def respond(self, stream: Stream, frame: Any, code: str | None = None, **detail: int) -> None:
         status, errors = (b"\0", []) if code is None else (b"\2", [{"code": NUMBERS[code], **detail}])
         results = ResultFrame(ids=[frame.first_id], statuses=status, term=1, indexes=[1], errors=errors)
         self.dispatcher.receive(stream, results)
@@ -79,7 +79,7 @@ class DispatcherTest(unittest.TestCase):
         self.assertTrue(self.dispatcher.opened(stream, CLUSTER, 0.001, old.node.candidate))
         return stream
 
-    def codes(self, call: Call) -> list[Optional[str]]:
+    def codes(self, call: Call) -> list[str | None]:
         self.assertEqual(call.missing, 0)
         return [getattr(result, "code", None) for result in call.results]
 

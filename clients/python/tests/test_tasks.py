@@ -3,7 +3,7 @@
 import unittest
 from collections.abc import Callable
 from types import SimpleNamespace
-from typing import Any, Optional
+from typing import Any
 from unittest import mock
 
 import norikv
@@ -25,7 +25,7 @@ class Stream:
     def __init__(self, address: str, request: bytes, wake: Callable[[], None]) -> None:
         self.address, self.request, self._wake = address, WatchRequest.FromString(request), wake
         self.responses: list[bytes] = []
-        self.ending: Optional[norikv.NoriError] = None
+        self.ending: norikv.NoriError | None = None
         self.link = None
         self.is_closed = False
 
@@ -37,7 +37,7 @@ class Stream:
         self.ending = error(code, "as planned")
         self._wake()
 
-    def read(self) -> Optional[bytes]:
+    def read(self) -> bytes | None:
         return self.responses.pop(0) if self.responses else None
 
     def has_response(self) -> bool:
@@ -46,7 +46,7 @@ class Stream:
     def retire(self) -> None:
         pass
 
-    def failure(self) -> Optional[norikv.NoriError]:
+    def failure(self) -> norikv.NoriError | None:
         return self.ending
 
     def close(self, retires: bool = False) -> None:
@@ -99,7 +99,7 @@ class FeedTest(TaskTest):
         return self.opened[0]
 
     def batches(self) -> list[tuple[Any, ...]]:
-        def take() -> Optional[norikv.WatchBatch]:
+        def take() -> norikv.WatchBatch | None:
             self.run_for()
             return self.feed.take()
 

@@ -14,7 +14,7 @@ class WaitAsyncTest(unittest.TestCase):
     def test_a_burst_wakes_the_loop_once_and_leaves_nothing_behind(self) -> None:
         notifiers, news = [Notifier() for _ in range(50)], []
 
-        async def main() -> "weakref.ref[asyncio.AbstractEventLoop]":
+        async def main() -> weakref.ref[asyncio.AbstractEventLoop]:
             loop = asyncio.get_running_loop()
             tasks = [asyncio.create_task(wait_async(each, lambda: len(news) == 2)) for each in notifiers]
             for burst in range(2):

@@ -77,7 +77,7 @@ class UpgradingNode(Relay):
                 if not (chunk := client.recv(65536)):
                     return
                 received, owed = received + chunk, owed + len(chunk)
-            except socket.timeout:
+            except TimeoutError:
                 pass
             # Without credit, this is the heartbeat of a node that has stopped reading.
             credit = owed if self.grants_credit else 0

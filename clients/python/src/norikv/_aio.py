@@ -5,7 +5,7 @@ import contextlib
 import inspect
 from collections.abc import AsyncIterator, Awaitable, Callable, Generator, Iterable, Sequence
 from types import TracebackType
-from typing import Any, Literal, Optional, Union, cast, overload
+from typing import Any, Literal, cast, overload
 
 from ._admission import BYTES_MAX, OPERATIONS_MAX
 from ._aio_views import AsyncSnapshot, AsyncTransaction, call_function
@@ -21,7 +21,7 @@ from ._lock import AsyncLock
 from ._loops import LoopBridge, LoopToken
 from ._operations import Call
 from ._options import explained
-from ._plans import Plan, Result, Until
+from ._plans import Plan, Until
 from ._prefix_delete import PrefixDelete, prefix_to_delete, range_to_delete
 from ._requests import Pages, Update, check_atomic, check_batch, check_keys, check_results
 from ._reruns import ENCLOSING, record_lock, track
@@ -63,7 +63,7 @@ class AsyncClient(Core):
     failure. Retries are idempotent. Cancelling a task withdraws its operation; a sent write may still be applied.
     """
 
-    _bridge: Optional[LoopBridge] = None  # asyncio only
+    _bridge: LoopBridge | None = None  # asyncio only
     _should_connect = True  # asyncio only
 
     @explained
@@ -72,10 +72,10 @@ class AsyncClient(Core):
         endpoints: Endpoints,
         timeout: Seconds = 10.0,
         connect_timeout: Seconds = 3.0,
-        tls: Union[bool, Tls, None] = None,
-        token: Optional[AsyncToken] = None,
+        tls: bool | Tls | None = None,
+        token: AsyncToken | None = None,
         *,
-        cluster_id: Optional[str] = None,
+        cluster_id: str | None = None,
         pending_operations_max: int = OPERATIONS_MAX,
         pending_bytes_max: int = BYTES_MAX,
         lazy: bool = False,
@@ -101,11 +101,11 @@ class AsyncClient(Core):
         key: Bytes,
         *,
         consistency: Consistency = "linearizable",
-        max_staleness: Optional[Seconds] = None,
-        timeout: Optional[Seconds] = None,
-    ) -> Optional[Entry]:
+        max_staleness: Seconds | None = None,
+        timeout: Seconds | None = None,
+    ) -> Entry | None:
         """Reads a key. Returns ``None`` if it does not exist."""
-        found: Optional[Entry] = (
+        found: Entry | None = (
             await self._run(Call((Get(key, consistency, max_staleness),), self._scope(timeout)))
         ).result()
         return found
@@ -117,8 +117,8 @@ class AsyncClient(Core):
         default: Any = None,
         *,
         consistency: Consistency = "linearizable",
-        max_staleness: Optional[Seconds] = None,
-        timeout: Optional[Seconds] = None,
+        max_staleness: Seconds | None = None,
+        timeout: Seconds | None = None,
     ) -> Any:
         """Reads and parses a JSON value. Returns ``default`` if the key does not exist."""
         entry = await self.get(key, consistency=consistency, max_staleness=max_staleness, timeout=timeout)
@@ -129,11 +129,11 @@ class AsyncClient(Core):
         self,
         keys: Iterable[Bytes],
         *,
-        snapshot: Optional[bool] = None,
+        snapshot: bool | None = None,
         consistency: Consistency = "linearizable",
-        max_staleness: Optional[Seconds] = None,
-        timeout: Optional[Seconds] = None,
-    ) -> list[Optional[Entry]]:
+        max_staleness: Seconds | None = None,
+        timeout: Seconds | None = None,
+    ) -> list[Entry | None]:
         """Reads many keys at one instant, and returns their entries in the order of ``keys``.
 
         With ``snapshot=False`` or a stale level, each key is read separately.
@@ -149,11 +149,11 @@ class AsyncClient(Core):
         key: Bytes,
         value: Bytes,
         *,
-        ttl: Optional[Seconds] = None,
+        ttl: Seconds | None = None,
         keep_ttl: bool = False,
         if_absent: bool = False,
         if_version: VersionLike = OMITTED,
-        timeout: Optional[Seconds] = None,
+        timeout: Seconds | None = None,
     ) -> Version:
         """Writes a value and returns its version. With ``ttl``, the key expires after that many seconds.
 
@@ -172,11 +172,11 @@ class AsyncClient(Core):
         key: Bytes,
         value: object,
         *,
-        ttl: Optional[Seconds] = None,
+        ttl: Seconds | None = None,
         keep_ttl: bool = False,
         if_absent: bool = False,
         if_version: VersionLike = OMITTED,
-        timeout: Optional[Seconds] = None,
+        timeout: Seconds | None = None,
     ) -> Version:
         """Like :meth:`put`, but stores the value as JSON.
 
@@ -196,40 +196,40 @@ class AsyncClient(Core):
     async def update(
         self,
         key: Bytes,
-        function: Callable[[Optional[Entry]], Union[Bytes, Awaitable[Bytes]]],
+        function: Callable[[Entry | None], Bytes | Awaitable[Bytes]],
         *,
-        ttl: Optional[Seconds] = ...,
+        ttl: Seconds | None = ...,
         keep_ttl: bool = ...,
-        max_attempts: Optional[int] = ...,
+        max_attempts: int | None = ...,
         consistency: CurrentConsistency = ...,
-        timeout: Optional[Seconds] = ...,
+        timeout: Seconds | None = ...,
     ) -> Entry: ...
 
     @overload
     async def update(
         self,
         key: Bytes,
-        function: Callable[[Optional[Entry]], Union[Bytes, UpdateAction, Awaitable[Union[Bytes, UpdateAction]]]],
+        function: Callable[[Entry | None], Bytes | UpdateAction | Awaitable[Bytes | UpdateAction]],
         *,
-        ttl: Optional[Seconds] = ...,
+        ttl: Seconds | None = ...,
         keep_ttl: bool = ...,
-        max_attempts: Optional[int] = ...,
+        max_attempts: int | None = ...,
         consistency: CurrentConsistency = ...,
-        timeout: Optional[Seconds] = ...,
-    ) -> Optional[Entry]: ...
+        timeout: Seconds | None = ...,
+    ) -> Entry | None: ...
 
     @explained
     async def update(
         self,
         key: Bytes,
-        function: Callable[[Optional[Entry]], Union[Bytes, UpdateAction, Awaitable[Union[Bytes, UpdateAction]]]],
+        function: Callable[[Entry | None], Bytes | UpdateAction | Awaitable[Bytes | UpdateAction]],
         *,
-        ttl: Optional[Seconds] = OMITTED,
+        ttl: Seconds | None = OMITTED,
         keep_ttl: bool = OMITTED,
-        max_attempts: Optional[int] = None,
+        max_attempts: int | None = None,
         consistency: CurrentConsistency = "linearizable",
-        timeout: Optional[Seconds] = None,
-    ) -> Optional[Entry]:
+        timeout: Seconds | None = None,
+    ) -> Entry | None:
         """Replaces a value with ``function(entry)`` atomically, and returns the stored entry.
 
         ``function`` gets ``None`` if the key does not exist, and may be a coroutine function.
@@ -250,19 +250,19 @@ class AsyncClient(Core):
         key: Bytes,
         function: Callable[[Any], object],
         *,
-        ttl: Optional[Seconds] = OMITTED,
+        ttl: Seconds | None = OMITTED,
         keep_ttl: bool = OMITTED,
-        max_attempts: Optional[int] = None,
+        max_attempts: int | None = None,
         consistency: CurrentConsistency = "linearizable",
-        timeout: Optional[Seconds] = None,
-    ) -> Optional[Entry]:
+        timeout: Seconds | None = None,
+    ) -> Entry | None:
         """Like :meth:`update`, but ``function`` gets the parsed value or ``None``, and its result is stored as JSON."""
         update = Update(
             self, key, function, ttl, keep_ttl, max_attempts, consistency, self._scope(timeout), is_json=True
         )
         return await self._update(update, function)
 
-    async def _update(self, update: Update, function: Callable[[Any], object]) -> Optional[Entry]:
+    async def _update(self, update: Update, function: Callable[[Any], object]) -> Entry | None:
         with update.reruns:
             while True:
                 current = await self._drive(update.read())
@@ -274,7 +274,7 @@ class AsyncClient(Core):
 
     @explained
     async def delete(
-        self, key: Bytes, *, if_version: VersionLike = OMITTED, timeout: Optional[Seconds] = None
+        self, key: Bytes, *, if_version: VersionLike = OMITTED, timeout: Seconds | None = None
     ) -> Deletion:
         """Deletes a key. The result is truthy if the key existed. Raises the same errors as :meth:`put`."""
         deletion: Deletion = (
@@ -283,7 +283,7 @@ class AsyncClient(Core):
         return deletion
 
     @explained
-    async def delete_prefix(self, prefix: Bytes, *, all: bool = False, timeout: Optional[Seconds] = None) -> int:
+    async def delete_prefix(self, prefix: Bytes, *, all: bool = False, timeout: Seconds | None = None) -> int:
         """Deletes the keys with a prefix, and returns how many it has deleted. The empty prefix needs ``all=True``.
 
         It is not atomic: it scans the keys and deletes them in batches, so a key that is written meanwhile may remain.
@@ -297,22 +297,22 @@ class AsyncClient(Core):
         self,
         *,
         prefix: Bytes = OMITTED,
-        start: Optional[Bytes] = OMITTED,
-        start_after: Optional[Bytes] = OMITTED,
-        end: Optional[Bytes] = OMITTED,
-        timeout: Optional[Seconds] = None,
+        start: Bytes | None = OMITTED,
+        start_after: Bytes | None = OMITTED,
+        end: Bytes | None = OMITTED,
+        timeout: Seconds | None = None,
     ) -> int:
         """Like :meth:`delete_prefix`, for the keys of a :meth:`scan`. It refuses a bound that is ``None`` or empty."""
         return await self._delete_keys("delete_range", range_to_delete(prefix, start, start_after, end), timeout)
 
-    async def _delete_keys(self, method: str, request: Any, timeout: Optional[Seconds]) -> int:
+    async def _delete_keys(self, method: str, request: Any, timeout: Seconds | None) -> int:
         with PrefixDelete(method, request, self._scope(timeout)) as deletion:
             await self._drive(deletion.run())
         return deletion.deleted
 
     @explained
     async def batch(
-        self, operations: Iterable[Union[Put, Delete]], *, atomic: bool = True, timeout: Optional[Seconds] = None
+        self, operations: Iterable[Put | Delete], *, atomic: bool = True, timeout: Seconds | None = None
     ) -> list[Written]:
         """Writes several keys, and returns for each what :meth:`put` or :meth:`delete` would return.
 
@@ -334,17 +334,17 @@ class AsyncClient(Core):
         self,
         *,
         prefix: Bytes = ...,
-        start: Optional[Bytes] = ...,
-        start_after: Optional[Bytes] = ...,
-        end: Optional[Bytes] = ...,
-        limit: Optional[int] = ...,
+        start: Bytes | None = ...,
+        start_after: Bytes | None = ...,
+        end: Bytes | None = ...,
+        limit: int | None = ...,
         reverse: bool = ...,
         keys_only: Literal[False] = ...,
         with_expiry: bool = ...,
-        snapshot: Optional[bool] = ...,
+        snapshot: bool | None = ...,
         consistency: Consistency = ...,
-        max_staleness: Optional[Seconds] = ...,
-        timeout: Optional[Seconds] = ...,
+        max_staleness: Seconds | None = ...,
+        timeout: Seconds | None = ...,
     ) -> AsyncIterator[Entry]: ...
 
     @overload
@@ -352,17 +352,17 @@ class AsyncClient(Core):
         self,
         *,
         prefix: Bytes = ...,
-        start: Optional[Bytes] = ...,
-        start_after: Optional[Bytes] = ...,
-        end: Optional[Bytes] = ...,
-        limit: Optional[int] = ...,
+        start: Bytes | None = ...,
+        start_after: Bytes | None = ...,
+        end: Bytes | None = ...,
+        limit: int | None = ...,
         reverse: bool = ...,
         keys_only: Literal[True],
         with_expiry: bool = ...,
-        snapshot: Optional[bool] = ...,
+        snapshot: bool | None = ...,
         consistency: Consistency = ...,
-        max_staleness: Optional[Seconds] = ...,
-        timeout: Optional[Seconds] = ...,
+        max_staleness: Seconds | None = ...,
+        timeout: Seconds | None = ...,
     ) -> AsyncIterator[KeyEntry]: ...
 
     @overload
@@ -370,36 +370,36 @@ class AsyncClient(Core):
         self,
         *,
         prefix: Bytes = ...,
-        start: Optional[Bytes] = ...,
-        start_after: Optional[Bytes] = ...,
-        end: Optional[Bytes] = ...,
-        limit: Optional[int] = ...,
+        start: Bytes | None = ...,
+        start_after: Bytes | None = ...,
+        end: Bytes | None = ...,
+        limit: int | None = ...,
         reverse: bool = ...,
         keys_only: bool,
         with_expiry: bool = ...,
-        snapshot: Optional[bool] = ...,
+        snapshot: bool | None = ...,
         consistency: Consistency = ...,
-        max_staleness: Optional[Seconds] = ...,
-        timeout: Optional[Seconds] = ...,
-    ) -> AsyncIterator[Union[Entry, KeyEntry]]: ...
+        max_staleness: Seconds | None = ...,
+        timeout: Seconds | None = ...,
+    ) -> AsyncIterator[Entry | KeyEntry]: ...
 
     @explained
     def scan(
         self,
         *,
         prefix: Bytes = OMITTED,
-        start: Optional[Bytes] = OMITTED,
-        start_after: Optional[Bytes] = OMITTED,
-        end: Optional[Bytes] = OMITTED,
-        limit: Optional[int] = None,
+        start: Bytes | None = OMITTED,
+        start_after: Bytes | None = OMITTED,
+        end: Bytes | None = OMITTED,
+        limit: int | None = None,
         reverse: bool = False,
         keys_only: bool = False,
         with_expiry: bool = False,
-        snapshot: Optional[bool] = None,
+        snapshot: bool | None = None,
         consistency: Consistency = "linearizable",
-        max_staleness: Optional[Seconds] = None,
-        timeout: Optional[Seconds] = None,
-    ) -> AsyncIterator[Union[Entry, KeyEntry]]:
+        max_staleness: Seconds | None = None,
+        timeout: Seconds | None = None,
+    ) -> AsyncIterator[Entry | KeyEntry]:
         """Iterates in byte order over the keys from ``start``, or after ``start_after``, to ``end`` (exclusive).
 
         ``timeout`` applies to each page of up to 1,000 entries. With ``with_expiry``, the entries have ``expires_at``.
@@ -419,18 +419,18 @@ class AsyncClient(Core):
         self,
         *,
         prefix: Bytes = ...,
-        start: Optional[Bytes] = ...,
-        start_after: Optional[Bytes] = ...,
-        end: Optional[Bytes] = ...,
+        start: Bytes | None = ...,
+        start_after: Bytes | None = ...,
+        end: Bytes | None = ...,
         limit: int = ...,
-        cursor: Optional[str] = ...,
+        cursor: str | None = ...,
         reverse: bool = ...,
         keys_only: Literal[False] = ...,
         with_expiry: bool = ...,
         snapshot: bool = ...,
         consistency: Consistency = ...,
-        max_staleness: Optional[Seconds] = ...,
-        timeout: Optional[Seconds] = ...,
+        max_staleness: Seconds | None = ...,
+        timeout: Seconds | None = ...,
     ) -> Page[Entry]: ...
 
     @overload
@@ -438,18 +438,18 @@ class AsyncClient(Core):
         self,
         *,
         prefix: Bytes = ...,
-        start: Optional[Bytes] = ...,
-        start_after: Optional[Bytes] = ...,
-        end: Optional[Bytes] = ...,
+        start: Bytes | None = ...,
+        start_after: Bytes | None = ...,
+        end: Bytes | None = ...,
         limit: int = ...,
-        cursor: Optional[str] = ...,
+        cursor: str | None = ...,
         reverse: bool = ...,
         keys_only: Literal[True],
         with_expiry: bool = ...,
         snapshot: bool = ...,
         consistency: Consistency = ...,
-        max_staleness: Optional[Seconds] = ...,
-        timeout: Optional[Seconds] = ...,
+        max_staleness: Seconds | None = ...,
+        timeout: Seconds | None = ...,
     ) -> Page[KeyEntry]: ...
 
     @overload
@@ -457,37 +457,37 @@ class AsyncClient(Core):
         self,
         *,
         prefix: Bytes = ...,
-        start: Optional[Bytes] = ...,
-        start_after: Optional[Bytes] = ...,
-        end: Optional[Bytes] = ...,
+        start: Bytes | None = ...,
+        start_after: Bytes | None = ...,
+        end: Bytes | None = ...,
         limit: int = ...,
-        cursor: Optional[str] = ...,
+        cursor: str | None = ...,
         reverse: bool = ...,
         keys_only: bool,
         with_expiry: bool = ...,
         snapshot: bool = ...,
         consistency: Consistency = ...,
-        max_staleness: Optional[Seconds] = ...,
-        timeout: Optional[Seconds] = ...,
-    ) -> Page[Union[Entry, KeyEntry]]: ...
+        max_staleness: Seconds | None = ...,
+        timeout: Seconds | None = ...,
+    ) -> Page[Entry | KeyEntry]: ...
 
     @explained
     async def page(
         self,
         *,
         prefix: Bytes = OMITTED,
-        start: Optional[Bytes] = OMITTED,
-        start_after: Optional[Bytes] = OMITTED,
-        end: Optional[Bytes] = OMITTED,
+        start: Bytes | None = OMITTED,
+        start_after: Bytes | None = OMITTED,
+        end: Bytes | None = OMITTED,
         limit: int = 100,
-        cursor: Optional[str] = None,
+        cursor: str | None = None,
         reverse: bool = False,
         keys_only: bool = False,
         with_expiry: bool = False,
         snapshot: bool = False,
         consistency: Consistency = "linearizable",
-        max_staleness: Optional[Seconds] = None,
-        timeout: Optional[Seconds] = None,
+        max_staleness: Seconds | None = None,
+        timeout: Seconds | None = None,
     ) -> Page[Any]:
         """Reads up to ``limit`` entries of a :meth:`scan`, at most 10,000, with the cursors of its neighbours.
 
@@ -508,13 +508,13 @@ class AsyncClient(Core):
         self,
         *,
         prefix: Bytes = OMITTED,
-        start: Optional[Bytes] = OMITTED,
-        start_after: Optional[Bytes] = OMITTED,
-        end: Optional[Bytes] = OMITTED,
-        snapshot: Optional[bool] = None,
+        start: Bytes | None = OMITTED,
+        start_after: Bytes | None = OMITTED,
+        end: Bytes | None = OMITTED,
+        snapshot: bool | None = None,
         consistency: Consistency = "linearizable",
-        max_staleness: Optional[Seconds] = None,
-        timeout: Optional[Seconds] = None,
+        max_staleness: Seconds | None = None,
+        timeout: Seconds | None = None,
     ) -> int:
         """Counts the keys that :meth:`scan` would return, without reading values.
 
@@ -524,7 +524,7 @@ class AsyncClient(Core):
         request = scan_request(prefix, start, start_after, end, consistency=consistency, max_staleness=max_staleness)
         return await self._drive(client_pages(self, request, None, timeout, snapshot).count())
 
-    async def _scan(self, pages: Pages) -> AsyncIterator[Union[Entry, KeyEntry]]:
+    async def _scan(self, pages: Pages) -> AsyncIterator[Entry | KeyEntry]:
         with contextlib.closing(pages):
             while (page := await self._drive(pages.next())) is not None:
                 for entry in pages.entries(page):
@@ -536,7 +536,7 @@ class AsyncClient(Core):
         *,
         prefix: Bytes = OMITTED,
         consistency: CurrentConsistency = "linearizable",
-        timeout: Optional[Seconds] = None,
+        timeout: Seconds | None = None,
     ) -> Acquiring[AsyncSnapshot]:
         """Opens a snapshot, which has every write acknowledged so far: ``async with db.snapshot() as snapshot``.
 
@@ -546,84 +546,84 @@ class AsyncClient(Core):
         """
         return Acquiring(self._snapshot(to_prefix(prefix), to_txn_level(consistency), timeout))
 
-    async def _snapshot(self, prefix: bytes, level: int, timeout: Optional[Seconds]) -> AsyncSnapshot:
+    async def _snapshot(self, prefix: bytes, level: int, timeout: Seconds | None) -> AsyncSnapshot:
         return AsyncSnapshot(self, await self._drive(open_snapshot(self, self._scope(timeout), prefix, level)))
 
     @overload
-    async def transact(
+    async def transact[Result](
         self,
         function: Callable[[AsyncTransaction], Awaitable[Result]],  # asyncio only
         *,
-        max_attempts: Optional[int] = ...,
+        max_attempts: int | None = ...,
         consistency: CurrentConsistency = ...,
         with_versions: Literal[False] = ...,
-        timeout: Optional[Seconds] = ...,
+        timeout: Seconds | None = ...,
     ) -> Result: ...
 
     @overload
-    async def transact(
+    async def transact[Result](
         self,
         function: Callable[[AsyncTransaction], Result],
         *,
-        max_attempts: Optional[int] = ...,
+        max_attempts: int | None = ...,
         consistency: CurrentConsistency = ...,
         with_versions: Literal[False] = ...,
-        timeout: Optional[Seconds] = ...,
+        timeout: Seconds | None = ...,
     ) -> Result: ...
 
     @overload
-    async def transact(
+    async def transact[Result](
         self,
         function: Callable[[AsyncTransaction], Awaitable[Result]],  # asyncio only
         *,
-        max_attempts: Optional[int] = ...,
+        max_attempts: int | None = ...,
         consistency: CurrentConsistency = ...,
         with_versions: Literal[True],
-        timeout: Optional[Seconds] = ...,
-    ) -> "Committed[Result]": ...
+        timeout: Seconds | None = ...,
+    ) -> Committed[Result]: ...
 
     @overload
-    async def transact(
+    async def transact[Result](
         self,
         function: Callable[[AsyncTransaction], Result],
         *,
-        max_attempts: Optional[int] = ...,
+        max_attempts: int | None = ...,
         consistency: CurrentConsistency = ...,
         with_versions: Literal[True],
-        timeout: Optional[Seconds] = ...,
-    ) -> "Committed[Result]": ...
+        timeout: Seconds | None = ...,
+    ) -> Committed[Result]: ...
 
     @overload
-    async def transact(
+    async def transact[Result](
         self,
         function: Callable[[AsyncTransaction], Awaitable[Result]],  # asyncio only
         *,
-        max_attempts: Optional[int] = ...,
+        max_attempts: int | None = ...,
         consistency: CurrentConsistency = ...,
         with_versions: bool,
-        timeout: Optional[Seconds] = ...,
-    ) -> "Union[Result, Committed[Result]]": ...
+        timeout: Seconds | None = ...,
+    ) -> Result | Committed[Result]: ...
 
     @overload
-    async def transact(
+    async def transact[Result](
         self,
         function: Callable[[AsyncTransaction], Result],
         *,
-        max_attempts: Optional[int] = ...,
+        max_attempts: int | None = ...,
         consistency: CurrentConsistency = ...,
         with_versions: bool,
-        timeout: Optional[Seconds] = ...,
-    ) -> "Union[Result, Committed[Result]]": ...
+        timeout: Seconds | None = ...,
+    ) -> Result | Committed[Result]: ...
 
     @explained
     async def transact(
         self,
         function: Callable[[AsyncTransaction], Any],
         *,
-        max_attempts: Optional[int] = None,
+        max_attempts: int | None = None,
         consistency: CurrentConsistency = "linearizable",
         with_versions: bool = False,
-        timeout: Optional[Seconds] = None,
+        timeout: Seconds | None = None,
     ) -> Any:
         """Runs ``function(tx)`` as one strictly serializable transaction, and returns its result.
 
@@ -659,7 +659,7 @@ class AsyncClient(Core):
         reads: Iterable[Bytes] = (),
         writes: Iterable[Write] = (),
         consistency: CurrentConsistency = "linearizable",
-        timeout: Optional[Seconds] = None,
+        timeout: Seconds | None = None,
     ) -> TxnResult:
         """Checks, reads and writes any keys atomically. Checks and reads see the state before the writes.
 
@@ -675,9 +675,9 @@ class AsyncClient(Core):
         *,
         min: int = ...,
         max: int = ...,
-        ttl: Optional[Seconds] = ...,
+        ttl: Seconds | None = ...,
         with_expiry: Literal[False] = ...,
-        timeout: Optional[Seconds] = ...,
+        timeout: Seconds | None = ...,
     ) -> int: ...
 
     @overload
@@ -688,9 +688,9 @@ class AsyncClient(Core):
         *,
         min: int = ...,
         max: int = ...,
-        ttl: Optional[Seconds] = ...,
+        ttl: Seconds | None = ...,
         with_expiry: Literal[True],
-        timeout: Optional[Seconds] = ...,
+        timeout: Seconds | None = ...,
     ) -> CounterEntry: ...
 
     @overload
@@ -701,10 +701,10 @@ class AsyncClient(Core):
         *,
         min: int = ...,
         max: int = ...,
-        ttl: Optional[Seconds] = ...,
+        ttl: Seconds | None = ...,
         with_expiry: bool,
-        timeout: Optional[Seconds] = ...,
-    ) -> Union[int, CounterEntry]: ...
+        timeout: Seconds | None = ...,
+    ) -> int | CounterEntry: ...
 
     @explained
     async def increment(
@@ -714,10 +714,10 @@ class AsyncClient(Core):
         *,
         min: int = OMITTED,
         max: int = OMITTED,
-        ttl: Optional[Seconds] = None,
+        ttl: Seconds | None = None,
         with_expiry: bool = False,
-        timeout: Optional[Seconds] = None,
-    ) -> Union[int, CounterEntry]:
+        timeout: Seconds | None = None,
+    ) -> int | CounterEntry:
         """Adds to a 64-bit counter, and returns its new value. An absent key counts as 0, and only it gets ``ttl``.
 
         With ``with_expiry``, the result is a :class:`CounterEntry`. An ``OutOfRangeError`` always has the expiry.
@@ -733,9 +733,9 @@ class AsyncClient(Core):
         self,
         key: Bytes,
         *,
-        ttl: Optional[Seconds],
+        ttl: Seconds | None,
         if_version: VersionLike = OMITTED,
-        timeout: Optional[Seconds] = None,
+        timeout: Seconds | None = None,
     ) -> bool:
         """Replaces a key's expiry, or removes it with ``ttl=None``. Returns whether the key exists.
 
@@ -754,9 +754,9 @@ class AsyncClient(Core):
         initial: bool = False,
         expiries: bool = False,
         partial: bool = False,
-        cursor: Optional[str] = None,
+        cursor: str | None = None,
         progress_interval: Seconds = 5.0,
-        timeout: Optional[Seconds] = None,
+        timeout: Seconds | None = None,
     ) -> AsyncWatch:
         """Streams the changes of keys and prefixes, or of all keys if it names none, in whole transactions.
 
@@ -775,7 +775,7 @@ class AsyncClient(Core):
 
     @explained
     def lock(
-        self, key: Bytes, *, ttl: Seconds = 10.0, value: Bytes = b"", timeout: Optional[Seconds] = None
+        self, key: Bytes, *, ttl: Seconds = 10.0, value: Bytes = b"", timeout: Seconds | None = None
     ) -> Acquiring[AsyncLock]:
         """Waits for a lock: ``async with db.lock("{report}:lock") as lock``. Protect writes with ``lock.check``.
 
@@ -787,7 +787,7 @@ class AsyncClient(Core):
         """
         return Acquiring(self._lock(key, ttl, value, timeout))
 
-    async def _lock(self, key: Bytes, ttl: Seconds, value: Bytes, timeout: Optional[Seconds]) -> AsyncLock:
+    async def _lock(self, key: Bytes, ttl: Seconds, value: Bytes, timeout: Seconds | None) -> AsyncLock:
         deadline = deadline_after(timeout)
         with self._acquiring(key, ttl, value, self._scope(None), waits=True) as lease:
             await wait_async(lease, lease.is_ready, deadline)
@@ -800,8 +800,8 @@ class AsyncClient(Core):
 
     @explained
     async def try_lock(
-        self, key: Bytes, *, ttl: Seconds = 10.0, value: Bytes = b"", timeout: Optional[Seconds] = None
-    ) -> Optional[AsyncLock]:
+        self, key: Bytes, *, ttl: Seconds = 10.0, value: Bytes = b"", timeout: Seconds | None = None
+    ) -> AsyncLock | None:
         """Acquires a lock as :meth:`lock` does, but returns ``None`` if it is held or has waiters."""
         scope, deadline = self._trying(timeout)
         with self._acquiring(key, ttl, value, scope, waits=False) as lease:
@@ -813,15 +813,15 @@ class AsyncClient(Core):
         if threads := self._close():
             await asyncio.to_thread(join, threads)
 
-    async def __aenter__(self) -> "AsyncClient":
+    async def __aenter__(self) -> AsyncClient:
         return await self._connect()
 
     async def __aexit__(
-        self, kind: Optional[type[BaseException]], raised: Optional[BaseException], trace: Optional[TracebackType]
+        self, kind: type[BaseException] | None, raised: BaseException | None, trace: TracebackType | None
     ) -> None:
         await self.close()
 
-    async def _connect(self) -> "AsyncClient":  # asyncio only
+    async def _connect(self) -> AsyncClient:  # asyncio only
         try:
             if self._should_connect:
                 (await self._run(self._connecting())).result()
@@ -831,12 +831,12 @@ class AsyncClient(Core):
         self._should_connect = False
         return self
 
-    async def _txn(self, row: Txn, timeout: Optional[Seconds]) -> TxnResult:
+    async def _txn(self, row: Txn, timeout: Seconds | None) -> TxnResult:
         call = Call((row,), self._scope(timeout))
         result: TxnResult = (await self._run(call)).result() if row.key else TxnResult([], [])
         return result
 
-    async def _each(self, rows: Sequence[Row], timeout: Optional[Seconds]) -> list[Any]:
+    async def _each(self, rows: Sequence[Row], timeout: Seconds | None) -> list[Any]:
         call = Call(rows, self._scope(timeout))
         if not rows:
             return []
@@ -851,7 +851,7 @@ class AsyncClient(Core):
         if (token := self._settings.transport.token) is not None and isinstance(token.fetch, LoopToken):
             token.fetch.loop = loop
 
-    async def _drive(self, plan: Plan[Result]) -> Result:
+    async def _drive[Result](self, plan: Plan[Result]) -> Result:
         """Performs the waits of a plan, and returns its result."""
         try:
             while True:
@@ -890,7 +890,7 @@ class Connecting:  # asyncio only
 
     def __init__(self, create: Callable[[], AsyncClient]) -> None:
         self._create = create
-        self._client: Optional[AsyncClient] = None
+        self._client: AsyncClient | None = None
 
     async def _connect(self) -> AsyncClient:
         self._client = await self._create()._connect()
@@ -903,7 +903,7 @@ class Connecting:  # asyncio only
         return await self._connect()
 
     async def __aexit__(
-        self, kind: Optional[type[BaseException]], raised: Optional[BaseException], trace: Optional[TracebackType]
+        self, kind: type[BaseException] | None, raised: BaseException | None, trace: TracebackType | None
     ) -> None:
         if self._client is not None:
             await self._client.close()
@@ -915,9 +915,9 @@ def connect(  # asyncio only
     *,
     timeout: Seconds = 10.0,
     connect_timeout: Seconds = 3.0,
-    tls: Union[bool, Tls, None] = None,
-    token: Optional[AsyncToken] = None,
-    cluster_id: Optional[str] = None,
+    tls: bool | Tls | None = None,
+    token: AsyncToken | None = None,
+    cluster_id: str | None = None,
     pending_operations_max: int = OPERATIONS_MAX,
     pending_bytes_max: int = BYTES_MAX,
     lazy: bool = False,

@@ -5,11 +5,11 @@ import contextlib
 import functools
 import inspect
 from collections.abc import AsyncIterator, Callable, Coroutine, Generator, Iterable
-from typing import Any, Literal, Optional, Protocol, Union, overload
+from typing import Any, Literal, Protocol, overload
 
 from ._arguments import OMITTED, to_flag, to_key
 from ._options import explained
-from ._plans import Plan, Result
+from ._plans import Plan
 from ._requests import Pages, check_keys
 from ._reruns import ENCLOSING
 from ._rows import scan_request
@@ -23,9 +23,9 @@ _TASK_GRACE = 0.05  # asyncio only
 
 
 class _Client(Protocol):
-    async def _drive(self, plan: Plan[Result]) -> Result: ...
+    async def _drive[Result](self, plan: Plan[Result]) -> Result: ...
 
-    def _scan(self, pages: Pages) -> AsyncIterator[Union[Entry, KeyEntry]]: ...
+    def _scan(self, pages: Pages) -> AsyncIterator[Entry | KeyEntry]: ...
 
 
 class _Reader:
@@ -34,19 +34,19 @@ class _Reader:
         self._view = view
 
     @explained
-    async def get(self, key: Bytes, *, timeout: Optional[Seconds] = None) -> Optional[Entry]:
+    async def get(self, key: Bytes, *, timeout: Seconds | None = None) -> Entry | None:
         """Reads a key. Returns ``None`` if it does not exist."""
         (entry,) = await self.get_many([key], timeout=timeout)
         return entry
 
     @explained
-    async def get_json(self, key: Bytes, default: Any = None, *, timeout: Optional[Seconds] = None) -> Any:
+    async def get_json(self, key: Bytes, default: Any = None, *, timeout: Seconds | None = None) -> Any:
         """Reads and parses a JSON value. Returns ``default`` if the key does not exist."""
         entry = await self.get(key, timeout=timeout)
         return default if entry is None else decode_json(entry.key, entry.value)
 
     @explained
-    async def get_many(self, keys: Iterable[Bytes], *, timeout: Optional[Seconds] = None) -> list[Optional[Entry]]:
+    async def get_many(self, keys: Iterable[Bytes], *, timeout: Seconds | None = None) -> list[Entry | None]:
         """Reads many keys, and returns their entries in the order of ``keys``."""
         return await self._client._drive(self._view.get([to_key(key) for key in check_keys(keys)], timeout))
 
@@ -55,14 +55,14 @@ class _Reader:
         self,
         *,
         prefix: Bytes = ...,
-        start: Optional[Bytes] = ...,
-        start_after: Optional[Bytes] = ...,
-        end: Optional[Bytes] = ...,
-        limit: Optional[int] = ...,
+        start: Bytes | None = ...,
+        start_after: Bytes | None = ...,
+        end: Bytes | None = ...,
+        limit: int | None = ...,
         reverse: bool = ...,
         keys_only: Literal[False] = ...,
         with_expiry: bool = ...,
-        timeout: Optional[Seconds] = ...,
+        timeout: Seconds | None = ...,
     ) -> AsyncIterator[Entry]: ...
 
     @overload
@@ -70,14 +70,14 @@ class _Reader:
         self,
         *,
         prefix: Bytes = ...,
-        start: Optional[Bytes] = ...,
-        start_after: Optional[Bytes] = ...,
-        end: Optional[Bytes] = ...,
-        limit: Optional[int] = ...,
+        start: Bytes | None = ...,
+        start_after: Bytes | None = ...,
+        end: Bytes | None = ...,
+        limit: int | None = ...,
         reverse: bool = ...,
         keys_only: Literal[True],
         with_expiry: bool = ...,
-        timeout: Optional[Seconds] = ...,
+        timeout: Seconds | None = ...,
     ) -> AsyncIterator[KeyEntry]: ...
 
     @overload
@@ -85,30 +85,30 @@ class _Reader:
         self,
         *,
         prefix: Bytes = ...,
-        start: Optional[Bytes] = ...,
-        start_after: Optional[Bytes] = ...,
-        end: Optional[Bytes] = ...,
-        limit: Optional[int] = ...,
+        start: Bytes | None = ...,
+        start_after: Bytes | None = ...,
+        end: Bytes | None = ...,
+        limit: int | None = ...,
         reverse: bool = ...,
         keys_only: bool,
         with_expiry: bool = ...,
-        timeout: Optional[Seconds] = ...,
-    ) -> AsyncIterator[Union[Entry, KeyEntry]]: ...
+        timeout: Seconds | None = ...,
+    ) -> AsyncIterator[Entry | KeyEntry]: ...
 
     @explained
     def scan(
         self,
         *,
         prefix: Bytes = OMITTED,
-        start: Optional[Bytes] = OMITTED,
-        start_after: Optional[Bytes] = OMITTED,
-        end: Optional[Bytes] = OMITTED,
-        limit: Optional[int] = None,
+        start: Bytes | None = OMITTED,
+        start_after: Bytes | None = OMITTED,
+        end: Bytes | None = OMITTED,
+        limit: int | None = None,
         reverse: bool = False,
         keys_only: bool = False,
         with_expiry: bool = False,
-        timeout: Optional[Seconds] = None,
-    ) -> AsyncIterator[Union[Entry, KeyEntry]]:
+        timeout: Seconds | None = None,
+    ) -> AsyncIterator[Entry | KeyEntry]:
         """Iterates over keys in byte order, like the client's ``scan``."""
         request = scan_request(prefix, start, start_after, end, reverse, keys_only, with_expiry)
         return self._client._scan(self._view.pages(request, limit, timeout))
@@ -118,15 +118,15 @@ class _Reader:
         self,
         *,
         prefix: Bytes = ...,
-        start: Optional[Bytes] = ...,
-        start_after: Optional[Bytes] = ...,
-        end: Optional[Bytes] = ...,
+        start: Bytes | None = ...,
+        start_after: Bytes | None = ...,
+        end: Bytes | None = ...,
         limit: int = ...,
-        cursor: Optional[str] = ...,
+        cursor: str | None = ...,
         reverse: bool = ...,
         keys_only: Literal[False] = ...,
         with_expiry: bool = ...,
-        timeout: Optional[Seconds] = ...,
+        timeout: Seconds | None = ...,
     ) -> Page[Entry]: ...
 
     @overload
@@ -134,15 +134,15 @@ class _Reader:
         self,
         *,
         prefix: Bytes = ...,
-        start: Optional[Bytes] = ...,
-        start_after: Optional[Bytes] = ...,
-        end: Optional[Bytes] = ...,
+        start: Bytes | None = ...,
+        start_after: Bytes | None = ...,
+        end: Bytes | None = ...,
         limit: int = ...,
-        cursor: Optional[str] = ...,
+        cursor: str | None = ...,
         reverse: bool = ...,
         keys_only: Literal[True],
         with_expiry: bool = ...,
-        timeout: Optional[Seconds] = ...,
+        timeout: Seconds | None = ...,
     ) -> Page[KeyEntry]: ...
 
     @overload
@@ -150,31 +150,31 @@ class _Reader:
         self,
         *,
         prefix: Bytes = ...,
-        start: Optional[Bytes] = ...,
-        start_after: Optional[Bytes] = ...,
-        end: Optional[Bytes] = ...,
+        start: Bytes | None = ...,
+        start_after: Bytes | None = ...,
+        end: Bytes | None = ...,
         limit: int = ...,
-        cursor: Optional[str] = ...,
+        cursor: str | None = ...,
         reverse: bool = ...,
         keys_only: bool,
         with_expiry: bool = ...,
-        timeout: Optional[Seconds] = ...,
-    ) -> Page[Union[Entry, KeyEntry]]: ...
+        timeout: Seconds | None = ...,
+    ) -> Page[Entry | KeyEntry]: ...
 
     @explained
     async def page(
         self,
         *,
         prefix: Bytes = OMITTED,
-        start: Optional[Bytes] = OMITTED,
-        start_after: Optional[Bytes] = OMITTED,
-        end: Optional[Bytes] = OMITTED,
+        start: Bytes | None = OMITTED,
+        start_after: Bytes | None = OMITTED,
+        end: Bytes | None = OMITTED,
         limit: int = 100,
-        cursor: Optional[str] = None,
+        cursor: str | None = None,
         reverse: bool = False,
         keys_only: bool = False,
         with_expiry: bool = False,
-        timeout: Optional[Seconds] = None,
+        timeout: Seconds | None = None,
     ) -> Page[Any]:
         """Returns entries and cursors, like the client's ``page``."""
         request = scan_request(prefix, start, start_after, end, reverse, keys_only, with_expiry)
@@ -185,10 +185,10 @@ class _Reader:
         self,
         *,
         prefix: Bytes = OMITTED,
-        start: Optional[Bytes] = OMITTED,
-        start_after: Optional[Bytes] = OMITTED,
-        end: Optional[Bytes] = OMITTED,
-        timeout: Optional[Seconds] = None,
+        start: Bytes | None = OMITTED,
+        start_after: Bytes | None = OMITTED,
+        end: Bytes | None = OMITTED,
+        timeout: Seconds | None = None,
     ) -> int:
         """Counts the keys that :meth:`scan` would return."""
         request = scan_request(prefix, start, start_after, end)
@@ -207,7 +207,7 @@ class AsyncSnapshot(_Reader):
         """Lets the nodes free the snapshot's space. It is idempotent, and never fails."""
         await self._client._drive(self._view.close())
 
-    async def __aenter__(self) -> "AsyncSnapshot":
+    async def __aenter__(self) -> AsyncSnapshot:
         return self
 
     async def __aexit__(self, *_: object) -> None:
@@ -217,10 +217,10 @@ class AsyncSnapshot(_Reader):
 class Buffered:  # asyncio only
     """The result of a write of ``tx``. Awaiting it is allowed, as for the client's writes, and does nothing."""
 
-    def __init__(self, result: Optional[bool] = None) -> None:
+    def __init__(self, result: bool | None = None) -> None:
         self._result = result
 
-    def __await__(self) -> Generator[Any, None, Optional[bool]]:
+    def __await__(self) -> Generator[Any, None, bool | None]:
         yield from ()
         return self._result
 
@@ -236,7 +236,7 @@ class AsyncTransaction(_Reader, TxWrites[Buffered]):
     _touched = Buffered(True)
 
     @explained
-    async def get(self, key: Bytes, *, with_expiry: bool = False, timeout: Optional[Seconds] = None) -> Optional[Entry]:
+    async def get(self, key: Bytes, *, with_expiry: bool = False, timeout: Seconds | None = None) -> Entry | None:
         """Reads a key. Only with ``with_expiry`` does the entry have ``expires_at``; a touch is then a conflict too."""
         if to_flag("with_expiry", with_expiry):
             return await self._client._drive(self._view.get_with_expiry(to_key(key), timeout))
@@ -245,7 +245,7 @@ class AsyncTransaction(_Reader, TxWrites[Buffered]):
 
 def _watched(read: Callable[..., Coroutine[Any, Any, Any]]) -> Any:  # asyncio only
     @functools.wraps(read)
-    def call(tx: "_WatchedTransaction", *args: Any, **kwargs: Any) -> Any:
+    def call(tx: _WatchedTransaction, *args: Any, **kwargs: Any) -> Any:
         coroutine = read(tx, *args, **kwargs)
         if not tx._view.has_ended:
             tx._reads.append(coroutine)

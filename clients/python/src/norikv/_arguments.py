@@ -3,7 +3,7 @@
 import math
 from collections.abc import Iterable, Mapping
 from datetime import timedelta
-from typing import Any, Optional, TypeVar
+from typing import Any
 
 from ._errors import InvalidArgumentError, with_keys
 from ._json import encode
@@ -25,7 +25,6 @@ VALUE_BYTES_MAX = 1024 * 1024
 BATCH_BYTES_MAX = 2 * 1024 * 1024 - 256
 UINT32_MAX = 2**32 - 1
 
-Item = TypeVar("Item")
 
 LEASE = 1
 LINEARIZABLE = 2
@@ -109,7 +108,7 @@ def to_seconds(name: str, given: Seconds, longest_ms: int = UINT32_MAX) -> float
     raise InvalidArgumentError("INVALID_ARGUMENT", message)
 
 
-def to_ms(name: str, given: Optional[Seconds], longest_ms: int) -> int:
+def to_ms(name: str, given: Seconds | None, longest_ms: int) -> int:
     return 0 if given is None else math.ceil(to_seconds(name, given, longest_ms) * 1000)
 
 
@@ -127,7 +126,7 @@ def to_condition(name: str, given: bool) -> bool:
     return to_flag(name, given)
 
 
-def to_keep_ttl(keep_ttl: bool, ttl: Optional[Seconds]) -> bool:
+def to_keep_ttl(keep_ttl: bool, ttl: Seconds | None) -> bool:
     if to_flag("keep_ttl", keep_ttl) and ttl is not None:
         raise InvalidArgumentError("INVALID_ARGUMENT", "keep_ttl and ttl are mutually exclusive")
     return bool(keep_ttl)
@@ -149,14 +148,14 @@ def to_int64(name: str, given: int) -> int:
     raise InvalidArgumentError("INVALID_ARGUMENT", f"{name} is out of range; it must be from -2**63 to 2**63 - 1")
 
 
-def to_list(name: str, given: Iterable[Item]) -> list[Item]:
+def to_list[Item](name: str, given: Iterable[Item]) -> list[Item]:
     """Rejects a single item. A key would otherwise be iterated character by character."""
     if isinstance(given, (str, bytes, bytearray, memoryview)) or not isinstance(given, Iterable):
         raise TypeError(f"{name} must be a list, not {type(given).__name__}")
     return list(given)
 
 
-def to_version(given: VersionLike, name: str = "if_version") -> Optional[Version]:
+def to_version(given: VersionLike, name: str = "if_version") -> Version | None:
     if given is OMITTED:
         return None
     if given is None:
@@ -179,7 +178,7 @@ def to_txn_level(consistency: str) -> int:
     return LEASE if consistency == "lease" else 0
 
 
-def to_consistency(consistency: Consistency, max_staleness: Optional[Seconds]) -> "tuple[int, int]":
+def to_consistency(consistency: Consistency, max_staleness: Seconds | None) -> tuple[int, int]:
     number = _CONSISTENCIES.get(consistency)
     if number is None:
         names = ", ".join(_CONSISTENCIES)

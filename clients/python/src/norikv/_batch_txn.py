@@ -3,7 +3,7 @@
 import copy
 import re
 from collections.abc import Sequence
-from typing import Any, Union
+from typing import Any
 
 from ._errors import NoriError, error, naming_keys
 from ._rows import Delete, Put, Row
@@ -13,7 +13,7 @@ from ._types import Deletion, Version, Written
 _HASH_TAG = re.compile(rb"[^{]*\{([^}]+)\}")
 
 
-def needs_txn(writes: Sequence[Union[Put, Delete]]) -> bool:
+def needs_txn(writes: Sequence[Put | Delete]) -> bool:
     tags = {tagged[1] if (tagged := _HASH_TAG.match(write.key)) else write.key for write in writes}
     return len(tags) > 1 or any(isinstance(write, Put) and write.keep_ttl for write in writes)
 
@@ -21,7 +21,7 @@ def needs_txn(writes: Sequence[Union[Put, Delete]]) -> bool:
 class BatchTxn(Txn):
     """As in any batch, the last write of a key counts, and conditions and ``deleted`` refer to the state before."""
 
-    def __init__(self, batch: Sequence[Union[Put, Delete]]) -> None:
+    def __init__(self, batch: Sequence[Put | Delete]) -> None:
         self._batch = batch
         self._checks = [
             check_of(write.key, write.if_version)
@@ -51,7 +51,7 @@ class BatchTxn(Txn):
         return error(code, f"The key {state}. Nothing was written", current=failed.current)
 
 
-def _unconditional(write: Union[Put, Delete]) -> Union[Put, Delete]:
+def _unconditional(write: Put | Delete) -> Put | Delete:
     bare = copy.copy(write)
     bare.if_version = None
     if isinstance(bare, Put):
@@ -67,6 +67,6 @@ class _PutKeepingTtl(BatchTxn):
         return result.writes[0].version if result.failed is None else self._error(result.failed)
 
 
-def to_row(write: Union[Put, Delete]) -> Row:
+def to_row(write: Put | Delete) -> Row:
     """Returns the row of a write that is sent by itself."""
     return _PutKeepingTtl([write]) if isinstance(write, Put) and write.keep_ttl else write

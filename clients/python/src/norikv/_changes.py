@@ -2,7 +2,7 @@
 
 from collections.abc import Iterable
 from itertools import repeat
-from typing import Any, Literal, NamedTuple, Optional
+from typing import Any, Literal, NamedTuple
 
 from ._arguments import OMITTED, missing, to_flag, to_key, to_list, to_prefix, to_seconds
 from ._errors import error
@@ -23,15 +23,15 @@ class Change(NamedTuple):
 
     kind: Kind
     key: bytes
-    value: Optional[bytes]
+    value: bytes | None
     """``None`` except for a put."""
     version: Version
     """A touch leaves it unchanged. An expire has the version and the expiry of the value that expired."""
-    expires_at: Optional[float]
+    expires_at: float | None
     """When the key expires, in Unix seconds of cluster time."""
 
     @property
-    def text(self) -> Optional[str]:
+    def text(self) -> str | None:
         """The value, decoded as UTF-8."""
         return None if self.value is None else decode_text(self.key, self.value)
 
@@ -49,7 +49,7 @@ class WatchBatch(NamedTuple):
     """The next changes of a watch, possibly none."""
 
     changes: list[Change]
-    cursor: Optional[str]
+    cursor: str | None
     """The position after this batch. ``None`` until the initial state is complete."""
     synced: bool
     """The watch has caught up and is connected."""
@@ -57,7 +57,7 @@ class WatchBatch(NamedTuple):
     """The initial state starts, or starts over, with this batch: discard what you have."""
     unreachable_groups: int
     """The number of Raft groups whose changes are delayed."""
-    resume: Optional[str] = None
+    resume: str | None = None
     """The position within the initial state, in place of ``cursor``. Pass it as ``cursor`` to continue."""
     whole: bool = False
     """Transactions arrive whole. With several Raft groups, that needs feature level 15, and no ``partial``."""
@@ -69,7 +69,7 @@ def watch_request(
     prefix: Bytes = OMITTED,
     prefixes: Iterable[Bytes] = OMITTED,
     initial: bool = False,
-    cursor: Optional[str] = None,
+    cursor: str | None = None,
     progress_interval: Seconds = 5.0,
     expiries: bool = False,
     partial: bool = False,

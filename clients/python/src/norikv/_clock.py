@@ -7,7 +7,7 @@ import sys
 import threading
 import time
 from collections.abc import Callable
-from typing import Any, Union
+from typing import Any
 
 
 def _real(name: str) -> Callable[[], float]:
@@ -46,7 +46,7 @@ def cancelled_after(seconds: float, call: Any) -> Any:
 
 def call_later(
     loop: asyncio.AbstractEventLoop, seconds: float, function: Callable[[], object]
-) -> Union[asyncio.TimerHandle, threading.Timer]:
+) -> asyncio.TimerHandle | threading.Timer:
     """Like the loop's method, which never fires while freezegun has stopped the loop's clock."""
     if abs(loop.time() - monotonic()) < 1:
         return loop.call_later(seconds, function)

@@ -1,7 +1,6 @@
 """Cluster IDs, as 32 lower-case hex digits: 12 random, 4 for the generation, and 16 for the lineage."""
 
 import re
-from typing import Optional
 
 from ._errors import error
 
@@ -9,7 +8,7 @@ _GENERATIONS = 0x1_0000
 _GENERATIONS_AHEAD_MAX = 1024
 
 
-def parse_cluster_id(given: Optional[str]) -> Optional[str]:
+def parse_cluster_id(given: str | None) -> str | None:
     if given is None:
         return None
     if not isinstance(given, str):

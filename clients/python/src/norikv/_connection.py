@@ -6,7 +6,7 @@ import re
 import threading
 from collections.abc import Iterator
 from functools import partial
-from typing import Any, Optional
+from typing import Any
 
 import grpc
 
@@ -58,7 +58,7 @@ class Connection(threading.Thread):
         transport: Transport,
         dispatcher: Dispatcher,
         process: Process,
-        candidate: Optional[Candidate] = None,
+        candidate: Candidate | None = None,
     ) -> None:
         super().__init__(name=f"norikv {node.address}", daemon=True)
         self.is_finished = False
@@ -171,7 +171,7 @@ class Connection(threading.Thread):
         may_upgrade = self._transport.may_upgrade()
         asking = (("norikv-upgrade-notices", "1"),) if may_upgrade else ()
         call, stream, started = self._open_stream(channel, headers + asking)
-        upgrade: Optional[Upgrade] = None
+        upgrade: Upgrade | None = None
         stream.probe = partial(self._probe, stream, self._dispatcher.probed)
         stream.measure = partial(self._probe, stream, self._dispatcher.measured)
         ending, is_open = Ending("the node ended the stream"), False
@@ -210,7 +210,7 @@ class Connection(threading.Thread):
             stream.wake()
         return ending, is_open
 
-    def _start_upgrade(self, stream: Stream, headers: tuple[tuple[str, str], ...], offer: int) -> Optional[Upgrade]:
+    def _start_upgrade(self, stream: Stream, headers: tuple[tuple[str, str], ...], offer: int) -> Upgrade | None:
         node, now = self._node, monotonic()
         with self._lock:
             if self._is_closed or now < node.upgrade_due_at:
@@ -294,7 +294,7 @@ def _handshake(channel: Any, metadata: tuple[tuple[str, str], ...], timeout: flo
     return view
 
 
-def _old_node_problem(view: Any) -> Optional[str]:
+def _old_node_problem(view: Any) -> str | None:
     """Describes a live member before 0.7.0, which would ignore options. No node of revision 4 serves beside one."""
     for node in view.nodes if view.protocol_revision < 4 else ():
         if node.state == _ALIVE and re.match(r"0\.[0-6]\.", node.version):
@@ -302,7 +302,7 @@ def _old_node_problem(view: Any) -> Optional[str]:
     return None
 
 
-def _is_serving(probe: Any) -> Optional[bool]:
+def _is_serving(probe: Any) -> bool | None:
     code = probe.code()
     if code == grpc.StatusCode.OK:
         has_quorum = "norikv-quorum" not in dict(probe.initial_metadata() or ())

@@ -5,7 +5,7 @@ import os
 import sys
 import warnings
 from collections.abc import Iterator
-from typing import Any, Optional, Union
+from typing import Any
 
 from ._arguments import to_flag, to_limit, to_seconds
 from ._clock import monotonic
@@ -41,9 +41,9 @@ class Core:
         endpoints: Endpoints,
         timeout: Seconds,
         connect_timeout: Seconds,
-        tls: Union[bool, Tls, None],
-        token: Optional[AsyncToken],
-        cluster_id: Optional[str],
+        tls: bool | Tls | None,
+        token: AsyncToken | None,
+        cluster_id: str | None,
         pending_operations_max: int,
         pending_bytes_max: int,
         pipeline_upgrade: bool,
@@ -60,14 +60,14 @@ class Core:
         self.__setstate__((settings, parse_cluster_id(cluster_id), False))
 
     @property
-    def cluster_id(self) -> Optional[str]:
+    def cluster_id(self) -> str | None:
         """The ID of the client's cluster, or ``None`` while it is unknown."""
         return self._sessions.calls.dispatcher.nodes.cluster_id
 
-    def __getstate__(self) -> tuple[Settings, Optional[str], bool]:
+    def __getstate__(self) -> tuple[Settings, str | None, bool]:
         return self._settings, self.cluster_id, self._is_closed
 
-    def __setstate__(self, state: tuple[Settings, Optional[str], bool]) -> None:
+    def __setstate__(self, state: tuple[Settings, str | None, bool]) -> None:
         self._settings: Settings = state[0]
         self._sessions: Sessions = Sessions.create(self._settings, state[1], this_process())
         self._latest_conflict = LatestConflict()
@@ -82,11 +82,11 @@ class Core:
                 message = f"Unclosed NoriKV client for {addresses}; share one client, and close it when you are done"
                 warnings.warn(message, ResourceWarning, stacklevel=2, source=self)
 
-    def _scope(self, timeout: Optional[Seconds]) -> Scope:
+    def _scope(self, timeout: Seconds | None) -> Scope:
         seconds = self._settings.timeout if timeout is None else to_seconds("timeout", timeout)
         return Scope(seconds, monotonic() + seconds, current_traceparent())
 
-    def _trying(self, timeout: Optional[Seconds]) -> tuple[Scope, float]:
+    def _trying(self, timeout: Seconds | None) -> tuple[Scope, float]:
         """Returns the scope of the requests of ``try_lock``, and the deadline of its caller.
 
         A short timeout ends only the wait. A claim that it cut off could block the lock for a TTL.

@@ -4,7 +4,6 @@ import base64
 import re
 import ssl
 from collections.abc import Callable
-from typing import Optional
 
 FILE_BYTES_MAX = 1024 * 1024
 TOKEN_LENGTH_MAX = 4096
@@ -49,7 +48,7 @@ def parse_ca(text: str) -> str:
     try:
         for body in bodies:
             ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT).load_verify_locations(cadata=base64.b64decode(body))
-    except (ssl.SSLError, ValueError):
+    except ssl.SSLError, ValueError:
         raise damaged from None
     return pem
 
@@ -61,7 +60,7 @@ class CredentialFile:
         self._path = path
         self._parse = parse
         self._value = self._load()
-        self.problem: Optional[str] = None
+        self.problem: str | None = None
         """Why the latest read failed."""
 
     def _load(self) -> str:

@@ -2,7 +2,7 @@
 
 import base64
 import re
-from typing import Any, NamedTuple, Optional
+from typing import Any, NamedTuple
 
 from ._arguments import KEY_BYTES_MAX
 from ._errors import error
@@ -15,7 +15,7 @@ class Position(NamedTuple):
     """Where a page begins, and whether it extends towards the listing's start. Without a key, it begins at an end."""
 
     is_backward: bool
-    key: Optional[bytes]
+    key: bytes | None
 
 
 def encode_cursor(prefix: bytes, reverse: bool, position: Position) -> str:
@@ -39,7 +39,7 @@ def _decode_cursor(prefix: bytes, reverse: bool, text: str) -> Position:
     raise error("INVALID_ARGUMENT", message)
 
 
-def apply_cursor(request: Any, cursor: Optional[str]) -> Position:
+def apply_cursor(request: Any, cursor: str | None) -> Position:
     """Makes a ``ScanRequest`` read from the cursor onwards. It never widens the range."""
     if cursor is not None and not isinstance(cursor, str):
         raise TypeError(f"cursor must be the string from another page, not {type(cursor).__name__}")

@@ -7,7 +7,7 @@ from collections import OrderedDict
 from collections.abc import Callable, Iterable, Iterator
 from itertools import groupby
 from operator import attrgetter
-from typing import Any, Optional
+from typing import Any
 
 from ._admission import Admission
 from ._clock import monotonic
@@ -79,7 +79,7 @@ class Dispatcher:
         self._connecting: list[Call] = []
         self._connected_at = math.inf
         self._ended: list[Call] = []
-        self._woken: Optional[Stream] = None
+        self._woken: Stream | None = None
         """A sender that has been woken and has not reached the queue yet."""
         self._next_tick = self._next_deadline = self._next_retry = math.inf
         self._last_tick = clock()
@@ -175,7 +175,7 @@ class Dispatcher:
                 return cluster_id
             return former
 
-    def opened(self, stream: Stream, cluster_id: str, round_trip: float, candidate: Optional[Candidate] = None) -> bool:
+    def opened(self, stream: Stream, cluster_id: str, round_trip: float, candidate: Candidate | None = None) -> bool:
         """Puts a stream to use, unless its cluster has been replaced since ``identify``.
 
         That of a candidate takes over from the endpoint's stream, unless that has recovered.
@@ -221,7 +221,7 @@ class Dispatcher:
             if node.stream is None and (refusal := self.nodes.failed(node, ending)) is not None:
                 self._fail_all(refusal)
 
-    def take(self, stream: Stream) -> Optional[bytes]:
+    def take(self, stream: Stream) -> bytes | None:
         """Returns the stream's next frame, whose operations count as sent. After ``None``, wait for ``wake``."""
         with self._lock:
             if self._woken is stream:
@@ -306,12 +306,12 @@ class Dispatcher:
             if stream.node.stream is stream:
                 stream.node.health.responded(self._awake)
 
-    def probed(self, stream: Stream, is_serving: Optional[bool], round_trip: float) -> None:
+    def probed(self, stream: Stream, is_serving: bool | None, round_trip: float) -> None:
         with self._changing():
             if stream.node.stream is stream:
                 stream.node.health.probed(self._clock(), self._awake, is_serving, round_trip)
 
-    def measured(self, stream: Stream, is_serving: Optional[bool], round_trip: float) -> None:
+    def measured(self, stream: Stream, is_serving: bool | None, round_trip: float) -> None:
         with self._changing():
             if stream.distance.checked(round_trip if is_serving else None):
                 self._tick_by(0)
@@ -323,7 +323,7 @@ class Dispatcher:
         with self._lock:
             return [stream for stream in self.nodes.streams if stream.distance.take_check()]
 
-    def tick(self) -> tuple[list[Stream], Optional[float]]:
+    def tick(self) -> tuple[list[Stream], float | None]:
         """Applies all timeouts. Returns the streams to probe, and the seconds to the next tick if one is needed."""
         with self._changing():
             now = self._clock()
@@ -427,14 +427,14 @@ class Dispatcher:
             operation.queue = queue
             queue[operation] = None
 
-    def _queue_for(self, stream: Stream) -> "Optional[OrderedDict[Operation, None]]":
+    def _queue_for(self, stream: Stream) -> OrderedDict[Operation, None] | None:
         """The shared queue from which a stream may take operations now. Of two, the one that has waited longer."""
         own = self._queue if self._queue and self.nodes.is_preferred(stream) else None
         if not self._stale_reads or not self.nodes.is_preferred(stream, is_stale=True):
             return own
         return min(own, self._stale_reads, key=_queued_since) if own else self._stale_reads
 
-    def _move(self, operation: Operation, queue: Optional[dict[Operation, Any]], value: object = None) -> None:
+    def _move(self, operation: Operation, queue: dict[Operation, Any] | None, value: object = None) -> None:
         if operation.queue is not None:
             operation.queue.pop(operation, None)
         operation.queue, operation.node = queue, None
@@ -459,7 +459,7 @@ class Dispatcher:
             stream.wake()
             self._woken = stream
 
-    def _idle_sender(self) -> Optional[Stream]:
+    def _idle_sender(self) -> Stream | None:
         """The stream to wake for the queued operations, if any. The streams take turns."""
         if (self._queue or self._stale_reads) and self._woken is None:
             streams = self.nodes.streams
@@ -574,7 +574,7 @@ class Dispatcher:
             self.calls.pop(call, None)
             self._ended.append(call)
 
-    def _end_connecting(self, call: Call, failure: Optional[NoriError]) -> None:
+    def _end_connecting(self, call: Call, failure: NoriError | None) -> None:
         if call in self._connecting:
             self._connecting.remove(call)
             del self.calls[call]
@@ -616,12 +616,12 @@ def _notify(ended: list[Call]) -> None:
         notify(list(calls))
 
 
-def _queued_since(queue: "OrderedDict[Operation, None]") -> float:
+def _queued_since(queue: OrderedDict[Operation, None]) -> float:
     call = next(iter(queue)).call
     return 0 if call is None else call.since
 
 
-def _dequeue_frame(queue: "OrderedDict[Operation, None]", now: float) -> list[Operation]:
+def _dequeue_frame(queue: OrderedDict[Operation, None], now: float) -> list[Operation]:
     """Dequeues one frame's worth of operations. Those past their deadline stay unsent, for the timer to end."""
     taken: list[Operation] = []
     rows = size = 0

@@ -2,7 +2,6 @@
 
 import math
 from collections import deque
-from typing import Optional
 
 NEAR = 0.005
 """A node is near if it can respond within this time of the nearest one."""
@@ -46,7 +45,7 @@ class Distance:
         self._is_checking |= is_due
         return is_due
 
-    def checked(self, round_trip: Optional[float]) -> bool:
+    def checked(self, round_trip: float | None) -> bool:
         """Records the end of a check, with ``None`` if the node was not ready. Returns whether another is due."""
         samples, self._is_checking = self._samples, False
         if round_trip is None:

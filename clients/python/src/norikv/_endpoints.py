@@ -3,13 +3,12 @@
 import ipaddress
 import re
 from collections.abc import Iterable
-from typing import Optional, Union
 
 from ._errors import InvalidArgumentError
 
 PORT = 7447
 
-Endpoints = Union[str, Iterable[str]]
+Endpoints = str | Iterable[str]
 """``host:port`` or ``host``, with an optional scheme, or several in a list or a comma-separated string."""
 
 _ADDRESS = re.compile(
@@ -26,7 +25,7 @@ def _parse(text: str) -> tuple[str, str]:
     raise InvalidArgumentError("INVALID_ARGUMENT", message)
 
 
-def parse_endpoints(endpoints: Endpoints) -> tuple[list[str], Optional[str]]:
+def parse_endpoints(endpoints: Endpoints) -> tuple[list[str], str | None]:
     """Returns the distinct addresses as ``host:port``, and their scheme if any of them has one."""
     given = list(endpoints) if isinstance(endpoints, Iterable) and not isinstance(endpoints, str) else [endpoints]
     for each in given:
@@ -53,7 +52,6 @@ def is_loopback(address: str) -> bool:
     """Decides by the text alone, because another name may resolve differently when gRPC connects."""
     host, _ = split_address(address)
     try:
-        ip = ipaddress.ip_address(host)
+        return ipaddress.ip_address(host).is_loopback
     except ValueError:
         return host.lower() == "localhost"
-    return (getattr(ip, "ipv4_mapped", None) or ip).is_loopback

@@ -4,7 +4,7 @@ import contextlib
 import sys
 import threading
 from collections.abc import Iterable
-from typing import NamedTuple, Optional, Union
+from typing import NamedTuple
 
 from ._admission import BYTES_MAX, OPERATIONS_MAX, Admission
 from ._connection import Connection
@@ -37,7 +37,7 @@ class Engine:
     dispatcher, watches and locks with the scheduler, and all continue on new connections.
     """
 
-    def __init__(self, settings: Settings, cluster_id: Optional[str], process: Process) -> None:
+    def __init__(self, settings: Settings, cluster_id: str | None, process: Process) -> None:
         self.process = process
         admission = Admission(settings.pending_operations_max, settings.pending_bytes_max)
         self.dispatcher = Dispatcher(Nodes(settings.transport.addresses, cluster_id), admission)
@@ -45,7 +45,7 @@ class Engine:
         self.watch_streams = WatchStreams(settings.transport, self.dispatcher, self.scheduler, process)
         self.polls = Polls()
         self._transport = settings.transport
-        self._timer: Optional[Timer] = None
+        self._timer: Timer | None = None
         self.has_started = False
         process.add(self)
 
@@ -96,7 +96,7 @@ class Engine:
         if timer is not None:
             timer.stop()
 
-    def close(self) -> Optional["Timer"]:
+    def close(self) -> Timer | None:
         """Fails the pending calls and tasks, and stops the threads. Pass the result to :func:`join`."""
         tasks, timer = list(self.scheduler.tasks.copy()), self._timer
         for task in tasks:
@@ -106,7 +106,7 @@ class Engine:
         self.scheduler.add(_Closing(self, tasks))
         return timer
 
-    def stop(self) -> Optional["Timer"]:
+    def stop(self) -> Timer | None:
         """Closes the engine without waiting for any task."""
         self.scheduler.close()
         self.dispatcher.close()
@@ -142,14 +142,14 @@ class Sessions(NamedTuple):
     locks: Engine
 
     @classmethod
-    def create(cls, settings: Settings, cluster_id: Optional[str], process: Process) -> "Sessions":
+    def create(cls, settings: Settings, cluster_id: str | None, process: Process) -> Sessions:
         for_locks = settings._replace(pending_operations_max=OPERATIONS_MAX, pending_bytes_max=BYTES_MAX)
         calls, locks = Engine(settings, cluster_id, process), Engine(for_locks, cluster_id, process)
         calls.dispatcher.sessions = locks.dispatcher.sessions = [calls.dispatcher, locks.dispatcher]
         return cls(calls, locks)
 
 
-def join(timers: "list[Timer]") -> None:
+def join(timers: list[Timer]) -> None:
     """Waits until the threads have ended, unless a token callback holds one up."""
     wait_until(lambda: all(timer.is_finished() for timer in timers))
 
@@ -228,7 +228,7 @@ class Timer(threading.Thread):
                         connection.hurry.set()
                 self.signal.wait(wait)
         finally:
-            threads: list[Union[Connection, TaskRunner]] = [*self._connections, self._runner]
+            threads: list[Connection | TaskRunner] = [*self._connections, self._runner]
             for thread in threads:
                 thread.close()
             wait_until(lambda: not any(thread.is_running for thread in threads))

@@ -2,7 +2,6 @@
 
 import re
 from collections.abc import Sequence
-from typing import Optional
 
 from ._types import InvalidArgumentError as InvalidArgumentError
 from ._types import NoriError as NoriError
@@ -96,9 +95,9 @@ def error(
     code: str,
     message: str,
     *,
-    key: Optional[bytes] = None,
-    current: Optional[Version] = None,
-    retry_after: Optional[float] = None,
+    key: bytes | None = None,
+    current: Version | None = None,
+    retry_after: float | None = None,
 ) -> NoriError:
     """Creates an error of the class that matches ``code``."""
     failure = _CLASSES.get(code, NoriError)(code, message, current=current, retry_after=retry_after)

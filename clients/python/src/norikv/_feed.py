@@ -3,7 +3,7 @@
 import math
 from collections import deque
 from collections.abc import Generator
-from typing import Any, NamedTuple, Optional
+from typing import Any, NamedTuple
 
 from ._changes import WatchBatch, read_batch
 from ._errors import NoriError, copy_error, error
@@ -40,7 +40,7 @@ class _Slow(NamedTuple):
 
     stream: WatchStream
     address: str
-    cluster_id: Optional[str]
+    cluster_id: str | None
 
 
 class Feed(Task):
@@ -74,10 +74,10 @@ class Feed(Task):
         self._offset = self._interruptions = 0
         self._awaits_room = False
         self._mismatch_since = math.inf
-        self._last: Optional[WatchBatch] = None
+        self._last: WatchBatch | None = None
         """The latest batch, without its changes and ``reset``."""
-        self._last_failure: Optional[NoriError] = None
-        self._slow: Optional[_Slow] = None
+        self._last_failure: NoriError | None = None
+        self._slow: _Slow | None = None
         self._tried: list[str] = []
         """The address of the last response, and those tried since."""
         self._failures = self._silences = self._quick_moves = 0
@@ -94,7 +94,7 @@ class Feed(Task):
         if not self._batches or self.failure.code == "CLIENT_CLOSED":
             raise copy_error(self.failure)
 
-    def take(self) -> Optional[WatchBatch]:
+    def take(self) -> WatchBatch | None:
         """Returns the next batch if there is one."""
         self.check()
         if self.is_closed:
@@ -138,7 +138,7 @@ class Feed(Task):
             attempts.close()
             self._close_slow()
 
-    def _poll_slow(self) -> Optional[_Slow]:
+    def _poll_slow(self) -> _Slow | None:
         """Returns the slow stream once it has a response or a permanent error. Closes it if it is lost."""
         slow = self._slow
         if slow is None or slow.stream.has_response():
@@ -154,7 +154,7 @@ class Feed(Task):
             self._slow.stream.close()
             self._slow = None
 
-    def _attempts(self, slow: Optional[_Slow] = None) -> Steps:
+    def _attempts(self, slow: _Slow | None = None) -> Steps:
         while True:
             failure = yield from (self._attempt() if slow is None else self._use(*slow))
             slow = None
@@ -194,7 +194,7 @@ class Feed(Task):
         stream = self._streams.open(address, self._request.SerializeToString(), preparation, self.wake)
         return (yield from self._use(stream, address, self._streams.cluster_id))
 
-    def _use(self, stream: WatchStream, address: str, cluster_id: Optional[str]) -> Generator[float, None, NoriError]:
+    def _use(self, stream: WatchStream, address: str, cluster_id: str | None) -> Generator[float, None, NoriError]:
         self._tried = [*(each for each in self._tried if each != address), address]
         try:
             return (yield from self._read(stream, cluster_id))
@@ -202,16 +202,16 @@ class Feed(Task):
             if self._slow is None or self._slow.stream is not stream:
                 stream.close()
 
-    def _note_silence(self, stream: WatchStream, cluster_id: Optional[str]) -> None:
+    def _note_silence(self, stream: WatchStream, cluster_id: str | None) -> None:
         self._silences += 1
         stream.retire()
         if self._last is None and self._slow is None:
             self._slow = _Slow(stream, self._tried[-1], cluster_id)
 
-    def _read(self, stream: WatchStream, cluster_id: Optional[str]) -> Generator[float, None, NoriError]:
+    def _read(self, stream: WatchStream, cluster_id: str | None) -> Generator[float, None, NoriError]:
         # After reading has stalled, gRPC and the node hold responses of unknown age. Their `synced` does not count
         # until reading has continued for a while.
-        trusted_at: Optional[float] = None
+        trusted_at: float | None = None
         is_synced = was_synced = False
         partial_since = math.inf
         while True:

@@ -1,24 +1,22 @@
 """Passes on the application's exceptions, which may refuse any assignment, as a frozen dataclass does.
 
-From Python 3.11 on, ``contextlib.contextmanager`` assigns to ``__traceback__``, and ``add_note`` to ``__notes__``.
+``contextlib.contextmanager`` assigns to ``__traceback__``, and ``add_note`` to ``__notes__``.
 """
 
 import contextlib
 import functools
 from collections.abc import Callable, Generator, Iterator
-from typing import Any, Generic, Optional, TypeVar, cast
-
-Value = TypeVar("Value")
+from typing import Any, cast
 
 
-class _Managed(Generic[Value]):
+class _Managed[Value]:
     def __init__(self, steps: Iterator[Value]) -> None:
-        self._steps = cast(Generator[Value, None, None], steps)
+        self._steps = cast(Generator[Value], steps)
 
     def __enter__(self) -> Value:
         return next(self._steps)
 
-    def __exit__(self, _kind: object, raised: Optional[BaseException], _trace: object) -> Optional[bool]:
+    def __exit__(self, _kind: object, raised: BaseException | None, _trace: object) -> bool | None:
         try:
             next(self._steps) if raised is None else self._steps.throw(raised)
         except StopIteration as end:
@@ -30,7 +28,7 @@ class _Managed(Generic[Value]):
         return False
 
 
-def contextmanager(function: Callable[..., Iterator[Value]]) -> Callable[..., _Managed[Value]]:
+def contextmanager[Value](function: Callable[..., Iterator[Value]]) -> Callable[..., _Managed[Value]]:
     """Like that of ``contextlib``, but never modifies an exception."""
 
     @functools.wraps(function)
@@ -41,6 +39,6 @@ def contextmanager(function: Callable[..., Iterator[Value]]) -> Callable[..., _M
 
 
 def add_note(raised: Any, note: str) -> None:
-    """Does nothing if the exception or this version of Python takes no notes."""
+    """Does nothing if the exception takes no notes."""
     with contextlib.suppress(AttributeError, TypeError):
         raised.add_note(note)

@@ -2,7 +2,7 @@
 
 from collections.abc import Iterator, Sequence
 from itertools import repeat
-from typing import Any, Optional
+from typing import Any
 
 from ._arguments import UINT32_MAX
 from ._clock import wall_time
@@ -129,7 +129,7 @@ class Frames:
         expiries_ms = dict(zip(frame.expiry_rows, frame.expiries_ms)) if frame.expiry_rows else {}
         columns = zip(frame.ids[:], frame.statuses, frame.terms or repeat(frame.term), frame.indexes)
         for row, (id_, status, term, index) in enumerate(columns):
-            batch: Optional[_Batch] = self._batches.pop(id_, None)
+            batch: _Batch | None = self._batches.pop(id_, None)
             first_id = id_ if batch is None else batch.first_id
             operation = self.attempts[first_id]
             outcome: Outcome = None

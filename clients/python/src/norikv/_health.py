@@ -1,7 +1,6 @@
 """Decides when to probe a node, whether to avoid it, and when to replace its connection."""
 
 import math
-from typing import Optional
 
 SILENCE = 0.2
 PROBE_TIMEOUT = 0.4
@@ -76,7 +75,7 @@ class Health:
         self._unready_since = 0.0
         self._avoided_until = 0.0
         self._silent_since = 0.0
-        self._probed_at: Optional[float] = None
+        self._probed_at: float | None = None
 
     @property
     def rank(self) -> int:
@@ -151,7 +150,7 @@ class Health:
                 self.avoid(now)
         return False
 
-    def probed(self, now: float, awake: float, is_serving: Optional[bool], round_trip: float) -> None:
+    def probed(self, now: float, awake: float, is_serving: bool | None, round_trip: float) -> None:
         """Records the end of a probe. ``is_serving`` is ``None`` if there was no response."""
         self._probed_at = None
         if is_serving is None:

@@ -2,7 +2,7 @@
 
 from collections.abc import Generator
 from numbers import Number
-from typing import Any, NoReturn, Optional, Protocol
+from typing import Any, NoReturn, Protocol
 
 from ._errors import InvalidArgumentError, NoriError, copy_error
 
@@ -17,7 +17,7 @@ class _MisuseError(InvalidArgumentError, TypeError):
 
 class _Run(Protocol):
     has_ended: bool
-    failure: Optional[NoriError]
+    failure: NoriError | None
 
 
 def refuse(run: _Run) -> NoReturn:

@@ -1,7 +1,7 @@
 """Gives a client's ``scan``, ``count`` and ``get_many`` one instant. clients/views.md has the rules."""
 
 from collections.abc import Iterator
-from typing import Any, Optional, Union
+from typing import Any
 
 from ._arguments import STALE, to_flag
 from ._clock import monotonic
@@ -60,12 +60,12 @@ class _InstantPages(Pages):
     remaining entries would be from another instant.
     """
 
-    def __init__(self, client: Core, request: Any, limit: Optional[int], scope: Scope) -> None:
+    def __init__(self, client: Core, request: Any, limit: int | None, scope: Scope) -> None:
         super().__init__(request, limit, scope)
         self._client = client
-        self._view: Optional[SnapshotView] = None
+        self._view: SnapshotView | None = None
         self._restarts = _Restarts()
-        self._last_key: Optional[bytes] = None
+        self._last_key: bytes | None = None
         self._opened_at = 0
 
     def _fetch(self) -> Plan[ScanPage]:
@@ -111,7 +111,7 @@ class _InstantPages(Pages):
         lost.last_key = self._last_key
         return lost
 
-    def entries(self, page: ScanPage) -> Iterator[Union[Entry, KeyEntry]]:
+    def entries(self, page: ScanPage) -> Iterator[Entry | KeyEntry]:
         return iter(page) if self._view is None else self._view.renewing(id(self), page)
 
     def close(self) -> None:
@@ -119,7 +119,7 @@ class _InstantPages(Pages):
             self._view.close_soon()
 
 
-def shows_one_instant(snapshot: Optional[bool], consistency: int) -> bool:
+def shows_one_instant(snapshot: bool | None, consistency: int) -> bool:
     if snapshot is None:
         return consistency != STALE
     if to_flag("snapshot", snapshot) and consistency == STALE:
@@ -128,7 +128,7 @@ def shows_one_instant(snapshot: Optional[bool], consistency: int) -> bool:
 
 
 def client_pages(
-    client: Core, request: Any, limit: Optional[int], timeout: Optional[Seconds], snapshot: Optional[bool]
+    client: Core, request: Any, limit: int | None, timeout: Seconds | None, snapshot: bool | None
 ) -> Pages:
     """Returns the pages of a client's scan or count."""
     if shows_one_instant(snapshot, request.consistency):
@@ -136,17 +136,17 @@ def client_pages(
     return Pages(request, limit, client._scope(timeout))
 
 
-def get_at_one_instant(client: Core, keys: list[bytes], level: int, scope: Scope) -> Plan[list[Optional[Entry]]]:
+def get_at_one_instant(client: Core, keys: list[bytes], level: int, scope: Scope) -> Plan[list[Entry | None]]:
     """Uses one read-only transaction if the keys and their values fit in one, and otherwise a snapshot."""
     if len(keys) <= TXN_OPERATIONS_MAX:
         try:
-            found: list[Optional[Entry]] = (yield from send(Txn(reads=keys, consistency=level), scope)).reads
+            found: list[Entry | None] = (yield from send(Txn(reads=keys, consistency=level), scope)).reads
             return found
         except InvalidArgumentError:
             pass  # The keys are valid, so their values are too large for one response.
     restarts = _Restarts()
 
-    def read_in(view: bytes) -> Plan[list[Optional[Entry]]]:
+    def read_in(view: bytes) -> Plan[list[Entry | None]]:
         return read_in_parts(keys, lambda part: send(ViewTxn(reads=part, view=view), restarts.limit(scope)))
 
     while True:

@@ -5,7 +5,7 @@ import json
 import math
 import re
 from decimal import Decimal
-from typing import Any, NoReturn, Union
+from typing import Any, NoReturn
 
 _ENCODER = json.JSONEncoder(allow_nan=False, ensure_ascii=False, separators=(",", ":"))
 _CONVERTED_NAME = re.compile(r'"(?:-?[0-9][0-9.e+-]*|true|false|null)":')
@@ -18,7 +18,7 @@ def encode(value: object) -> bytes:
         text = _ENCODER.encode(value)
         if _CONVERTED_NAME.search(text):
             json.loads(text, object_pairs_hook=_check_names)
-    except (TypeError, ValueError):
+    except TypeError, ValueError:
         text = _encode_at(value, "$", set())
     # A lone surrogate becomes its JSON escape.
     return text.encode(errors="backslashreplace")
@@ -73,7 +73,7 @@ def _reject_constant(name: str) -> NoReturn:
     raise ValueError(f"JSON has no {name}")
 
 
-def _parse_float(text: str) -> Union[float, Decimal]:
+def _parse_float(text: str) -> float | Decimal:
     if math.isinf(number := float(text)):
         # An exponent can exceed even the range of a Decimal. The infinity is then refused when it is written back.
         with contextlib.suppress(ArithmeticError):
@@ -81,7 +81,7 @@ def _parse_float(text: str) -> Union[float, Decimal]:
     return number
 
 
-def _parse_int(text: str) -> Union[int, Decimal]:
+def _parse_int(text: str) -> int | Decimal:
     try:
         return int(text)
     except ValueError:

@@ -4,7 +4,7 @@ import contextlib
 import math
 import os
 from collections.abc import Generator
-from typing import Any, NamedTuple, Optional
+from typing import Any, NamedTuple
 
 from ._arguments import to_seconds
 from ._engine import Engine
@@ -61,7 +61,7 @@ class Lease(Task):
         self._ticket = 0
         self._is_uncertain = False
         """A claim had an unknown outcome."""
-        self._call: Optional[Call] = None
+        self._call: Call | None = None
         """The latest request, until its result has been read."""
         self._sent_at = self._confirmed_at = self._now()
         """When the latest request was submitted, and the latest that extended the lease."""

@@ -5,7 +5,7 @@ import logging
 import math
 import threading
 from collections.abc import Awaitable, Callable, Iterator
-from typing import Any, Literal, Optional
+from typing import Any, Literal
 
 from ._clock import monotonic
 from ._errors import ConditionError, NoriError
@@ -36,7 +36,7 @@ class _Lost(threading.Event):
     def set(self) -> None:
         self._lease.end()
 
-    def wait(self, timeout: Optional[float] = None) -> bool:
+    def wait(self, timeout: float | None = None) -> bool:
         deadline = math.inf if timeout is None else monotonic() + timeout
         while not wait(self._lease, self.is_set, min(deadline, self._lease.next_check())):
             if monotonic() >= deadline:
@@ -108,7 +108,7 @@ class Lock(_Holder):
             if is_due:
                 self._delete(self.key, if_version=self.token)
 
-    def __enter__(self) -> "Lock":
+    def __enter__(self) -> Lock:
         return self
 
     def __exit__(self, *_: object) -> None:
@@ -132,7 +132,7 @@ class AsyncLock(_Holder):
             if is_due:
                 await self._delete(self.key, if_version=self.token)
 
-    async def __aenter__(self) -> "AsyncLock":
+    async def __aenter__(self) -> AsyncLock:
         return self
 
     async def __aexit__(self, *_: object) -> None:

@@ -2,7 +2,6 @@
 
 import math
 from collections.abc import Callable
-from typing import Optional
 
 from ._changes import watch_request
 from ._engine import Engine
@@ -27,7 +26,7 @@ class KeyWatch:
         self._ttl = ttl
         self._timeout = timeout
         self._wake = wake
-        self._feed: Optional[Feed] = None
+        self._feed: Feed | None = None
 
     def close(self) -> None:
         if self._feed is not None:

@@ -6,7 +6,7 @@ import contextlib
 import functools
 import inspect
 from collections.abc import Callable
-from typing import Any, Optional
+from typing import Any
 
 from ._engine import Engine
 from ._operations import Call
@@ -24,7 +24,7 @@ class LoopBridge:
         self._calls: list[Call] = []
         self._notify = functools.partial(_notify, loop)
 
-    def submit(self, call: Call) -> "asyncio.Future[None]":
+    def submit(self, call: Call) -> asyncio.Future[None]:
         future: asyncio.Future[None] = self.loop.create_future()
         call.notify, call.waiter = self._notify, future
         if not self._calls:
@@ -59,7 +59,7 @@ class LoopToken:
     """Lets a connection's thread run a token callback in the event loop that last used the client."""
 
     def __init__(self, callback: Callable[[], Any]) -> None:
-        self.loop: Optional[asyncio.AbstractEventLoop] = None
+        self.loop: asyncio.AbstractEventLoop | None = None
         self._callback = callback
 
     def __reduce__(self) -> tuple[Any, ...]:

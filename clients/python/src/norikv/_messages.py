@@ -36,10 +36,7 @@ _pool.AddSerializedFile(_columns.SerializeToString())
 
 
 def _message(name: str, package: str = "norikv.v1") -> Any:
-    descriptor = _pool.FindMessageTypeByName(f"{package}.{name}")
-    if hasattr(message_factory, "GetMessageClass"):
-        return message_factory.GetMessageClass(descriptor)
-    return message_factory.MessageFactory(_pool).GetPrototype(descriptor)  # before protobuf 4.22
+    return message_factory.GetMessageClass(_pool.FindMessageTypeByName(f"{package}.{name}"))
 
 
 OperationFrame = _message("OperationFrame")

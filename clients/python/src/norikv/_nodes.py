@@ -3,7 +3,7 @@
 import math
 from collections import OrderedDict
 from collections.abc import Callable, Iterator, Sequence
-from typing import Any, Optional
+from typing import Any
 
 from ._cluster_id import is_successor
 from ._distance import NEAR, Distance
@@ -38,19 +38,19 @@ class Node:
     def __init__(self, address: str) -> None:
         self.address = address
         self.health = Health()
-        self.stream: Optional[Stream] = None
-        self.ending: Optional[Ending] = None
+        self.stream: Stream | None = None
+        self.ending: Ending | None = None
         """Why there is no stream. ``None`` while the first attempt is in progress."""
-        self.foreign_id: Optional[str] = None
+        self.foreign_id: str | None = None
         """The other cluster at this address about which a warning was logged."""
-        self.candidate: Optional[Candidate] = None
+        self.candidate: Candidate | None = None
         self.redials = RedialBackoff()
         self.refused: dict[Operation, NoriError] = {}
         """The operations that no node had a quorum for, while they wait for the candidate."""
         self.replacements = 0
         self.upgrade_due_at = -math.inf
         """Until then, offers to upgrade a stream are ignored. The connections keep this, without the lock."""
-        self.successor: Optional[Node] = None
+        self.successor: Node | None = None
         """For a replaced stream: its endpoint."""
 
     @property
@@ -117,7 +117,7 @@ class Stream:
 class Nodes:
     """All endpoints of a client, and the ID of its cluster. The dispatcher's lock guards it."""
 
-    def __init__(self, addresses: Sequence[str], cluster_id: Optional[str]) -> None:
+    def __init__(self, addresses: Sequence[str], cluster_id: str | None) -> None:
         self.all = [Node(address) for address in addresses]
         self.cluster_id = cluster_id
         self.streams: list[Stream] = []
@@ -156,7 +156,7 @@ class Nodes:
                 if operation.node == node.address:
                     operation.node = former.address
 
-    def failed(self, node: Node, ending: Ending) -> Optional[NoriError]:
+    def failed(self, node: Node, ending: Ending) -> NoriError | None:
         """Records a failed attempt. Returns the error for all pending operations if that refuses the client."""
         node.ending = ending
         self._untried.discard(node)
@@ -201,7 +201,7 @@ class Nodes:
         rank = stream.node.health.rank
         return rank == 0 or all(other.node.health.rank >= rank for other in self.streams)
 
-    def for_retry(self, operation: Operation) -> Optional[Stream]:
+    def for_retry(self, operation: Operation) -> Stream | None:
         """Chooses the stream for another attempt. No node gets a second one while its first has no response."""
 
         def order(stream: Stream) -> tuple[bool, bool, int, int, int]:
@@ -243,14 +243,14 @@ class Nodes:
             )
         ]
 
-    def responsive_attempt(self, operation: Operation) -> Optional[str]:
+    def responsive_attempt(self, operation: Operation) -> str | None:
         """The address of an unanswered attempt whose node is not frozen."""
         addresses = [stream.node.address for stream in self.streams + self.replaced if not stream.node.health.is_frozen]
         return next((address for address in operation.unanswered if address in addresses), None)
 
     # Errors.
 
-    def _refusal(self) -> Optional[NoriError]:
+    def _refusal(self) -> NoriError | None:
         """The error for the caller if no stream is open and waiting cannot help."""
         if self.streams:
             return None
@@ -263,7 +263,7 @@ class Nodes:
             return error("UNAVAILABLE", f"TLS failed: {self._reasons()}")
         return None
 
-    def mismatch(self) -> Optional[NoriError]:
+    def mismatch(self) -> NoriError | None:
         """The error that names the nodes of other clusters. Nodes of a replaced cluster count only if none is open."""
         foreign = [
             f"{node.address} belongs to cluster {found}"
@@ -298,5 +298,5 @@ class Nodes:
         )
         return self._cause() or error("UNAVAILABLE", message)
 
-    def _cause(self) -> Optional[NoriError]:
+    def _cause(self) -> NoriError | None:
         return None if self.streams else self._refusal() or self.mismatch()

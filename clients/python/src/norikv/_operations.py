@@ -4,7 +4,7 @@ import os
 import random
 from collections import OrderedDict
 from collections.abc import Callable, Sequence
-from typing import Any, NamedTuple, Optional
+from typing import Any, NamedTuple
 
 from ._arguments import STALE
 from ._clock import monotonic
@@ -48,9 +48,9 @@ class Scope(NamedTuple):
 
     timeout: float
     deadline: float
-    traceparent: Optional[str]
+    traceparent: str | None
 
-    def renewed(self) -> "Scope":
+    def renewed(self) -> Scope:
         """Returns the scope of a further page or batch, which has the full timeout."""
         return self._replace(deadline=monotonic() + self.timeout)
 
@@ -60,7 +60,7 @@ class Call:
 
     __slots__ = ("affinity", "is_admitted", "missing", "notify", "operations", "results", "scope", "since", "waiter")
 
-    notify: "Callable[[list[Call]], None]"
+    notify: Callable[[list[Call]], None]
     """Wakes the callers of ended calls. Any thread may call it. The client sets it before it submits the call."""
     since: float
     """When the dispatcher got the call."""
@@ -116,7 +116,7 @@ class Operation:
     )
 
     def __init__(self, call: Call, index: int, rows: Sequence[Row], atomic: bool) -> None:
-        self.call: Optional[Call] = call
+        self.call: Call | None = call
         """``None`` once the operation has ended."""
         self.index = index
         self.rows = rows
@@ -124,13 +124,13 @@ class Operation:
         self.writes = rows[0].writes
         self.has_value = rows[0].has_value
         self.size = sum(row.size for row in rows) if atomic else rows[0].size
-        self.queue: Optional[dict[Operation, Any]] = None
+        self.queue: dict[Operation, Any] | None = None
         """The queue in which it waits to be sent or retried."""
         self.sequence = 0
         """0 for a read, and for a write that has not been sent."""
-        self.first_sent: Optional[tuple[float, float]] = None
+        self.first_sent: tuple[float, float] | None = None
         """By the monotonic clock, and by the wall clock, which keeps running while the machine is suspended."""
-        self.node: Optional[str] = None
+        self.node: str | None = None
         """The address of the current attempt, while that has no response."""
         self.hold = 0.0
         """For a poll of a lock, or the opening of a view: how long a node may hold it."""

@@ -4,12 +4,10 @@ import difflib
 import functools
 import inspect
 from collections.abc import Callable
-from typing import Any, TypeVar, cast
-
-Function = TypeVar("Function", bound=Callable[..., Any])
+from typing import Any, cast
 
 
-def explained(function: Function) -> Function:
+def explained[Function: Callable[..., Any]](function: Function) -> Function:
     """Adds the known options to the ``TypeError`` that Python raises if the arguments do not fit the signature."""
 
     def call(*args: Any, **kwargs: Any) -> Any:
@@ -33,7 +31,7 @@ def _add_hint(failure: TypeError, function: Callable[..., Any], args: tuple[Any,
     unknown = next((name for name in kwargs if name not in parameters), None)
     if unknown is not None:
         nearest = difflib.get_close_matches(unknown.lower(), parameters.keys() - {"self"}, n=1, cutoff=0.5)
-        # From Python 3.13 on, the message may have a suggestion of its own.
+        # Python's message may have a suggestion of its own.
         hint = f"Did you mean {nearest[0]!r}?" if nearest and "Did you mean" not in str(failure) else None
     elif len(args) > len(parameters) - len(options):
         hint = "Pass options by keyword."

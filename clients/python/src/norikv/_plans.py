@@ -2,13 +2,11 @@
 
 import math
 from collections.abc import Callable, Generator
-from typing import Any, NamedTuple, TypeVar, Union
+from typing import Any, NamedTuple
 
 from ._operations import Call, Scope
 from ._rows import Row
 from ._scheduler import Notifier
-
-Result = TypeVar("Result")
 
 
 class Until(NamedTuple):
@@ -19,7 +17,7 @@ class Until(NamedTuple):
     deadline: float = math.inf
 
 
-Plan = Generator[Union[Call, Until, float], None, Result]
+type Plan[Result] = Generator[Call | Until | float, None, Result]
 """The client runs a call to its end, and sleeps for a number of seconds; 0 only lets other asyncio tasks run.
 
 If a wait is cancelled or interrupted, the client closes the generator.

@@ -1,7 +1,7 @@
 """The steps of ``delete_prefix`` and ``delete_range``, for both clients."""
 
 from types import TracebackType
-from typing import Any, Optional
+from typing import Any
 
 from ._arguments import LINEARIZABLE, OMITTED, missing, to_bound, to_flag
 from ._errors import NoriError, copy_error, error
@@ -21,7 +21,7 @@ def prefix_to_delete(prefix: Bytes, allows_all: bool) -> Any:
     return request
 
 
-def range_to_delete(prefix: Bytes, start: Optional[Bytes], start_after: Optional[Bytes], end: Optional[Bytes]) -> Any:
+def range_to_delete(prefix: Bytes, start: Bytes | None, start_after: Bytes | None, end: Bytes | None) -> Any:
     """An unset variable must not widen the range."""
     for name, bound in (("prefix", prefix), ("start", start), ("start_after", start_after), ("end", end)):
         if bound in (None, "", b""):
@@ -42,7 +42,7 @@ class PrefixDelete:
         self._method = method
         self._pages = Pages(request, None, scope)
         self._scope = scope
-        self._batch: Optional[Call] = None
+        self._batch: Call | None = None
         self._deleted_before_batch = 0
 
     @property
@@ -61,11 +61,11 @@ class PrefixDelete:
                     # Any other error implies that the count is exact.
                     raise next((each for each in failures if each.code == "OUTCOME_UNKNOWN"), failures[0])
 
-    def __enter__(self) -> "PrefixDelete":
+    def __enter__(self) -> PrefixDelete:
         return self
 
     def __exit__(
-        self, kind: Optional[type[BaseException]], raised: Optional[BaseException], trace: Optional[TracebackType]
+        self, kind: type[BaseException] | None, raised: BaseException | None, trace: TracebackType | None
     ) -> None:
         is_exact = isinstance(raised, NoriError) and raised.code != "OUTCOME_UNKNOWN"
         progress = f"{self._method} stopped after deleting {'' if is_exact else 'at least '}{self.deleted} of the keys"

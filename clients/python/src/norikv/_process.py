@@ -9,20 +9,16 @@ import _thread
 import contextlib
 import glob
 import os
-import re
 import sys
 import threading
 import weakref
 from collections.abc import Callable
-from typing import Optional, Protocol
-
-import grpc
+from typing import Protocol
 
 from ._clock import monotonic, sleep
 from ._errors import error
 from ._transport import Ending
 
-_GRPC_VERSION = tuple(int(part) for part in re.findall(r"\d+", grpc.__version__)[:2])
 _GRPC_THREADS = ("grpc_global_tim", "event_engine", "default-executo", "resolver-execut", "timer_manager", "lifeguard")
 _WAIT_MAX = 3.0
 _SHUTDOWN_TIME = 1.2
@@ -33,10 +29,6 @@ _FORK_ADVICE = (
     "Close the program's other gRPC channels before it forks, use the spawn start method, or set "
     "GRPC_ENABLE_FORK_SUPPORT=1"
 )
-
-if _GRPC_VERSION < (1, 70) and sys.platform == "linux":
-    # Older versions keep their epoll descriptor after a shutdown, so parent and child would share it.
-    os.environ.setdefault("GRPC_POLL_STRATEGY", "poll")
 
 
 class Signal:
@@ -53,7 +45,7 @@ class Signal:
             except RuntimeError:
                 pass
 
-    def wait(self, seconds: Optional[float] = None) -> bool:
+    def wait(self, seconds: float | None = None) -> bool:
         return self._lock.acquire(timeout=-1 if seconds is None else seconds)
 
 
@@ -84,7 +76,7 @@ class Suspendable(Protocol):
 class Process:
     """The engines of one process. A forked child gets a new instance, and never touches its parent's locks."""
 
-    def __init__(self, parent: Optional["Process"] = None) -> None:
+    def __init__(self, parent: Process | None = None) -> None:
         self.pid = os.getpid()
         self.lock = threading.RLock()
         """Guards this object and the start of engines. Nothing blocks under it."""
@@ -131,10 +123,6 @@ class Process:
 
     def prepare(self) -> None:
         """Makes gRPC usable with the current implementation of threads, or raises if that is impossible."""
-        has_fork_support = os.environ.get("GRPC_ENABLE_FORK_SUPPORT", "").lower() in ("1", "true", "yes")
-        if self._is_grpc_inherited and _GRPC_VERSION < (1, 80) and not has_fork_support:
-            message = f"grpcio {grpc.__version__} was in use when this process forked, and cannot work in it"
-            raise error("UNAVAILABLE", f"{message}. Nothing was sent. {_FORK_ADVICE}")
         if (eventlet := sys.modules.get("eventlet.patcher")) and eventlet.is_monkey_patched("thread"):
             message = "eventlet has patched this process, and grpcio would block it. Use gevent or native threads"
             raise error("UNAVAILABLE", message)

@@ -2,7 +2,7 @@
 
 import contextlib
 from collections.abc import Callable, Iterable, Sequence
-from typing import Any, Optional, Union
+from typing import Any
 
 from ._arguments import (
     BATCH_BYTES_MAX,
@@ -51,7 +51,7 @@ _UPDATE_DELAY_MAX = 0.25
 class Pages:
     """The cursor of a scan. Each page has its own deadline, and the trace that was active when the scan began."""
 
-    def __init__(self, request: Any, limit: Optional[int], scope: Scope) -> None:
+    def __init__(self, request: Any, limit: int | None, scope: Scope) -> None:
         if limit is not None and (not isinstance(limit, int) or limit < 0):
             raise error("INVALID_ARGUMENT", f"limit is {limit!r}; it must be a non-negative integer")
         self._request = request
@@ -60,7 +60,7 @@ class Pages:
         self._key_count = 0
         self._has_more = True
 
-    def next(self) -> Plan[Optional[ScanPage]]:
+    def next(self) -> Plan[ScanPage | None]:
         """Reads the next page. Returns ``None`` at the end of the scan."""
         if not self._has_more:
             return None
@@ -77,7 +77,7 @@ class Pages:
         self._request.token, self._has_more = page.next_token, bool(page.next_token)
         return page
 
-    def entries(self, page: ScanPage) -> Iterable[Union[Entry, KeyEntry]]:
+    def entries(self, page: ScanPage) -> Iterable[Entry | KeyEntry]:
         """Passes a page to the application."""
         return page
 
@@ -91,14 +91,14 @@ class Pages:
                 yield from self.next()
         return self._key_count
 
-    def page(self, limit: int, cursor: Optional[str]) -> Plan[Page[Union[Entry, KeyEntry]]]:
+    def page(self, limit: int, cursor: str | None) -> Plan[Page[Entry | KeyEntry]]:
         if to_limit("limit", limit) > KEYS_PAGE:
             raise error("INVALID_ARGUMENT", f"limit is {limit}; a page has at most {KEYS_PAGE} entries")
         prefix, reverse = self._request.prefix, self._request.reverse
         is_backward, key = apply_cursor(self._request, cursor)
         # One more entry shows whether this page is the last.
         self._limit = limit + 1
-        found: list[Union[Entry, KeyEntry]] = []
+        found: list[Entry | KeyEntry] = []
         with contextlib.closing(self):
             while (part := (yield from self.next())) is not None:
                 found += part
@@ -129,9 +129,9 @@ class Update:
         client: object,
         key: Bytes,
         function: Callable[..., object],
-        ttl: Optional[Seconds],
+        ttl: Seconds | None,
         keep_ttl: bool,
-        max_attempts: Optional[int],
+        max_attempts: int | None,
         consistency: CurrentConsistency,
         scope: Scope,
         is_json: bool = False,
@@ -146,7 +146,7 @@ class Update:
         self._consistency = consistency
         self._scope = scope
         self._is_json = is_json
-        self.entry: Optional[Entry] = None
+        self.entry: Entry | None = None
         """The entry that was last read or written."""
         self.reruns = Reruns(client, max_attempts, "update", "Return the new value, or use transact and its tx")
 
@@ -219,7 +219,7 @@ def check_keys(keys: Iterable[Bytes]) -> Iterable[Bytes]:
     return keys
 
 
-def check_batch(operations: Iterable[Union[Put, Delete]]) -> list[Union[Put, Delete]]:
+def check_batch(operations: Iterable[Put | Delete]) -> list[Put | Delete]:
     rows = list(operations)
     for row in rows:
         if not isinstance(row, (Put, Delete)):

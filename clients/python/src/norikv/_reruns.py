@@ -7,7 +7,7 @@ import contextlib
 import itertools
 from collections.abc import Callable, Iterable, Iterator
 from contextvars import ContextVar
-from typing import Any, NamedTuple, Optional
+from typing import Any, NamedTuple
 
 from ._arguments import STALE, to_limit
 from ._clock import monotonic
@@ -19,7 +19,7 @@ from ._rows import Delete, Get, Scan, ScanPage
 from ._transactions import Touch, Txn, TxnResult, Write
 from ._types import Deletion, Entry, Version, quoted
 
-ENCLOSING: ContextVar[tuple["Reruns", ...]] = ContextVar("norikv_enclosing", default=())
+ENCLOSING: ContextVar[tuple[Reruns, ...]] = ContextVar("norikv_enclosing", default=())
 """The calls whose functions run this code. A task inherits them from the code that has started it."""
 _CONFLICT_NAMED = 2.0
 """For so long after a conflict, the first runs of a client's calls name it."""
@@ -48,7 +48,7 @@ tick = itertools.count(1).__next__
 
 
 class _Read(NamedTuple):
-    version: Optional[Version]
+    version: Version | None
     """``None`` if the key was absent."""
     started_at: int
 
@@ -91,7 +91,7 @@ def runs_of(client: object) -> list[ClientReads]:
     return [reads for each in ENCLOSING.get() if each.client is client and (reads := each.reads) is not None]
 
 
-def record(runs: list[ClientReads], found: Iterable[tuple[bytes, Optional[Entry]]], started_at: int) -> None:
+def record(runs: list[ClientReads], found: Iterable[tuple[bytes, Entry | None]], started_at: int) -> None:
     for key, entry in found if runs else ():
         for reads in runs:
             reads.add(key, _Read(None if entry is None else entry.version, started_at))
@@ -103,7 +103,7 @@ def record_lock(client: object, key: bytes) -> None:
         reads.written_at[key] = tick()
 
 
-def _found_by(row: Any, result: Any) -> Iterable[tuple[bytes, Optional[Entry]]]:
+def _found_by(row: Any, result: Any) -> Iterable[tuple[bytes, Entry | None]]:
     """Returns what a row has read for the application, unless that is stale, from a view, or has no versions."""
     if type(row) is Get and row.consistency != STALE and not isinstance(result, NoriError):
         return [(row.key, result)]
@@ -117,7 +117,7 @@ def _found_by(row: Any, result: Any) -> Iterable[tuple[bytes, Optional[Entry]]]:
 class OwnWrite:
     """A call with writes that a function has made through its client."""
 
-    def __init__(self, call: Call, owners: list["Reruns"]) -> None:
+    def __init__(self, call: Call, owners: list[Reruns]) -> None:
         self._writes = [_writes_of(operation.rows) for operation in call.operations]
         self.keys = [_Key(write.key, isinstance(write, Touch)) for writes in self._writes for write in writes]
         """What it has changed, or may have."""
@@ -190,7 +190,7 @@ class Tracked:
             record(self._runs, _found_by(row, result), self._started_at)
 
 
-def track(client: object, call: Call) -> Optional[Tracked]:
+def track(client: object, call: Call) -> Tracked | None:
     """Returns ``None`` for the most frequent call inside a function, which is a get of ``tx``."""
     row = call.operations[0].rows[0] if call.operations else None
     is_in_view = isinstance(row, Txn) and type(row) is not Txn and not row.writes
@@ -203,12 +203,12 @@ class Reruns:
     Such a function would conflict in every run, and apply its write each time.
     """
 
-    def __init__(self, client: object, max_attempts: Optional[int], subject: str, remedy: str) -> None:
-        self.client: Optional[object] = client
+    def __init__(self, client: object, max_attempts: int | None, subject: str, remedy: str) -> None:
+        self.client: object | None = client
         """``None`` once the call has ended."""
         self.writes: dict[OwnWrite, None] = {}
         """The function's writes through the client that the current run may have missed."""
-        self.reads: Optional[ClientReads] = None
+        self.reads: ClientReads | None = None
         """Those of the current run of a ``transact`` function."""
         self.has_written = False
         self.is_certain = True
@@ -218,7 +218,7 @@ class Reruns:
         self._remedy = remedy
         self._has_own_conflict = False
 
-    def __enter__(self) -> "Reruns":
+    def __enter__(self) -> Reruns:
         return self
 
     def __exit__(self, *_: object) -> None:
@@ -234,7 +234,7 @@ class Reruns:
             with contextlib.suppress(ValueError):
                 ENCLOSING.reset(token)
 
-    def checked_reads(self) -> list[tuple[bytes, Optional[Version]]]:
+    def checked_reads(self) -> list[tuple[bytes, Version | None]]:
         """The reads through the client that the commit checks. A write that is still in flight may overtake it."""
         pending = {key for write in self.writes.copy() if write.is_pending for key in write.changed_keys()}
         reads = self.reads or ClientReads()

@@ -2,7 +2,7 @@
 
 from collections.abc import Iterable
 from itertools import repeat
-from typing import Any, Optional, Protocol, Union
+from typing import Any, Protocol
 
 from ._arguments import (
     OMITTED,
@@ -45,7 +45,7 @@ class Columns:
         self.scans: list[bytes] = []
         self.txns: list[bytes] = []
 
-    def expect(self, version: Optional[Version]) -> None:
+    def expect(self, version: Version | None) -> None:
         """Makes the last row conditional on a version."""
         if version is not None:
             self.if_version_rows.append(len(self.kinds) - 1)
@@ -72,7 +72,7 @@ def read_version(message: Any) -> Version:
     return Version(message.term, message.index)
 
 
-def read_expiry(expiry_ms: float) -> Optional[float]:
+def read_expiry(expiry_ms: float) -> float | None:
     return expiry_ms / 1000 or None
 
 
@@ -100,7 +100,7 @@ class Get:
     writes = False
     has_value = True
 
-    def __init__(self, key: Bytes, consistency: Consistency, max_staleness: Optional[Seconds]) -> None:
+    def __init__(self, key: Bytes, consistency: Consistency, max_staleness: Seconds | None) -> None:
         self.key = to_key(key)
         self.consistency, self.max_staleness_ms = to_consistency(consistency, max_staleness)
         self.suits_follower = _suits_follower(self.consistency, self.max_staleness_ms)
@@ -115,7 +115,7 @@ class Get:
     def named_keys(self) -> list[bytes]:
         return [self.key]
 
-    def read(self, found: bool, value: bytes, version: Version, expiry_ms: float) -> Optional[Entry]:
+    def read(self, found: bool, value: bytes, version: Version, expiry_ms: float) -> Entry | None:
         return _entry(self.key, value, version, expiry_ms) if found else None
 
 
@@ -132,7 +132,7 @@ class Put:
         key: Bytes,
         value: Bytes,
         *,
-        ttl: Optional[Seconds] = None,
+        ttl: Seconds | None = None,
         keep_ttl: bool = False,
         if_absent: bool = False,
         if_version: VersionLike = OMITTED,
@@ -179,7 +179,7 @@ class PutJson(Put):
         key: Bytes,
         value: object,
         *,
-        ttl: Optional[Seconds] = None,
+        ttl: Seconds | None = None,
         keep_ttl: bool = False,
         if_absent: bool = False,
         if_version: VersionLike = OMITTED,
@@ -213,12 +213,12 @@ class Delete:
         return Deletion(found, version)
 
 
-class ScanPage(list[Union[Entry, KeyEntry]]):
+class ScanPage(list[Entry | KeyEntry]):
     """The entries of one scan page, and the continuation token."""
 
     next_token: bytes
     key_count: int
-    covered: Optional[dict[str, bytes]] = None
+    covered: dict[str, bytes] | None = None
     """In a view: the fields of the ``KeyRange`` that the page has examined."""
     view = b""
     """With ``open_snapshot``: the view for the following pages, if there are any."""
@@ -246,7 +246,7 @@ class Scan:
     def named_keys(self) -> list[bytes]:
         return []
 
-    def read(self, _found: bool, value: bytes, _version: Version, _expiry_ms: float) -> Union[ScanPage, NoriError]:
+    def read(self, _found: bool, value: bytes, _version: Version, _expiry_ms: float) -> ScanPage | NoriError:
         response = ScanResponse.FromString(value)
         page = ScanPage(self._entries(response, ScanColumns.FromString(value).entries))
         page.key_count = response.count + len(page)
@@ -256,7 +256,7 @@ class Scan:
             page.view = response.view
         return page
 
-    def _entries(self, response: Any, columns: Any) -> Iterable[Union[Entry, KeyEntry]]:
+    def _entries(self, response: Any, columns: Any) -> Iterable[Entry | KeyEntry]:
         """Zips the columns, which runs no Python code for an entry. A field that some entry omits misaligns them."""
         keys, values, versions = columns.keys, columns.values, columns.versions
         if self.keys_only:
@@ -275,14 +275,14 @@ def _tuples(kind: type[Any], *columns: Iterable[Any]) -> Iterable[Any]:
 
 def scan_request(
     prefix: Bytes,
-    start: Optional[Bytes],
-    start_after: Optional[Bytes],
-    end: Optional[Bytes],
+    start: Bytes | None,
+    start_after: Bytes | None,
+    end: Bytes | None,
     reverse: bool = False,
     keys_only: bool = False,
     with_expiry: bool = False,
     consistency: Consistency = "linearizable",
-    max_staleness: Optional[Seconds] = None,
+    max_staleness: Seconds | None = None,
 ) -> Any:
     """Builds the request fields that all pages of a scan share."""
     request = ScanRequest(prefix=to_prefix(prefix), reverse=to_flag("reverse", reverse))

@@ -3,12 +3,11 @@
 import math
 from collections import deque
 from collections.abc import Callable, Generator
-from typing import Optional
 
 from ._clock import monotonic, wall_time
 from ._errors import NoriError, closed_error, error
 
-Steps = Generator[float, None, None]
+Steps = Generator[float]
 """Yields the time by which it must be resumed. It may be resumed earlier, so each wait is a loop on a condition."""
 
 _SWEEP_INTERVAL_MIN = 0.02
@@ -32,11 +31,11 @@ class Task(Notifier):
     is_urgent = False
     """Runs before other tasks that are waiting for their turn."""
 
-    def __init__(self, scheduler: "Scheduler") -> None:
+    def __init__(self, scheduler: Scheduler) -> None:
         super().__init__()
         self.scheduler = scheduler
         self.is_ended = False
-        self.failure: Optional[NoriError] = None
+        self.failure: NoriError | None = None
 
     def run(self) -> Steps:
         raise NotImplementedError
@@ -44,7 +43,7 @@ class Task(Notifier):
     def wake(self) -> None:
         self.scheduler.wake(self)
 
-    def end(self, failure: Optional[NoriError] = None) -> None:
+    def end(self, failure: NoriError | None = None) -> None:
         """Stops the task. Only the first call counts."""
         if not self.is_ended:
             self.failure, self.is_ended = failure, True
@@ -98,7 +97,7 @@ class Scheduler:
         for task in self.tasks.copy():
             task.end(closed_error())
 
-    def step(self) -> Optional[float]:
+    def step(self) -> float | None:
         """Resumes one task at most. Returns the seconds until the next step, if one is needed without a ``wake``."""
         now = self.clock()
         if now >= self._sweep_at():

@@ -4,7 +4,7 @@ import contextlib
 import math
 import sys
 from collections.abc import Generator, Iterator
-from typing import Any, Optional, Union
+from typing import Any
 
 from ._clock import monotonic
 from ._core import Core
@@ -37,7 +37,7 @@ class _Lifetime(Task):
         self.view = view
         self.prefix = prefix
         """The client refuses a read outside it without a request."""
-        self.closed: Optional[NoriError] = None
+        self.closed: NoriError | None = None
         """What reads raise from now on."""
         self.scans: set[int] = set()
         """The IDs of the unfinished scans. A reference would keep a dropped scan alive."""
@@ -109,21 +109,21 @@ class SnapshotView:
             raise copy_error(self.lifetime.closed)
         return self.lifetime.view
 
-    def get(self, keys: list[bytes], timeout: Optional[Seconds]) -> Plan[list[Optional[Entry]]]:
+    def get(self, keys: list[bytes], timeout: Seconds | None) -> Plan[list[Entry | None]]:
         view, scope = self.token(), self._client._scope(timeout)
         if not all(key.startswith(self.lifetime.prefix) for key in keys):
             advice = "To read it, open a snapshot with a shorter prefix, or none"
             raise error("INVALID_ARGUMENT", f"A key is outside the snapshot's prefix. {advice}")
         return (yield from read_in_parts(keys, lambda part: send(ViewTxn(reads=part, view=view), scope)))
 
-    def pages(self, request: Any, limit: Optional[int], timeout: Optional[Seconds]) -> Pages:
+    def pages(self, request: Any, limit: int | None, timeout: Seconds | None) -> Pages:
         own = self.lifetime.prefix
         if not request.prefix.startswith(own) and not (request.start.startswith(own) and request.end.startswith(own)):
             advice = "Give the scan that prefix, or open a snapshot with a shorter one"
             raise error("INVALID_ARGUMENT", f"The range reaches outside the snapshot's prefix. {advice}")
         return _SnapshotPages(request, limit, self._client._scope(timeout), self)
 
-    def renewing(self, scan: int, page: ScanPage) -> Iterator[Union[Entry, KeyEntry]]:
+    def renewing(self, scan: int, page: ScanPage) -> Iterator[Entry | KeyEntry]:
         """Passes a page to the application, and renews the snapshot until the scan with this ID is closed."""
         lifetime = self.lifetime
         lifetime.scans.add(scan)
@@ -166,7 +166,7 @@ def adopt_snapshot(client: Core, scope: Scope, prefix: bytes, view: bytes) -> Sn
 class _SnapshotPages(Pages):
     """A scan in a snapshot that the application has opened."""
 
-    def __init__(self, request: Any, limit: Optional[int], scope: Scope, view: SnapshotView) -> None:
+    def __init__(self, request: Any, limit: int | None, scope: Scope, view: SnapshotView) -> None:
         super().__init__(request, limit, scope)
         self._view = view
 
@@ -174,7 +174,7 @@ class _SnapshotPages(Pages):
         self._request.view = self._view.token()
         return super()._fetch()
 
-    def entries(self, page: ScanPage) -> Iterator[Union[Entry, KeyEntry]]:
+    def entries(self, page: ScanPage) -> Iterator[Entry | KeyEntry]:
         return self._view.renewing(id(self), page)
 
     def close(self) -> None:

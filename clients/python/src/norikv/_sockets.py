@@ -7,7 +7,7 @@ import select
 import socket
 import ssl
 import threading
-from typing import Any, Optional
+from typing import Any
 
 from ._clock import monotonic
 
@@ -86,7 +86,7 @@ class Poller:
 
 
 def dial(
-    family: int, address: Any, tls: Optional[tuple[ssl.SSLContext, str]], poller: Poller, deadline: float
+    family: int, address: Any, tls: tuple[ssl.SSLContext, str] | None, poller: Poller, deadline: float
 ) -> socket.socket:
     """Connects to one result of ``getaddrinfo``. ``tls`` has the name that the certificate must contain."""
 

@@ -5,7 +5,7 @@ import contextlib
 import threading
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from types import TracebackType
-from typing import Any, Literal, Optional, Union, cast, overload
+from typing import Any, Literal, cast, overload
 
 from ._admission import BYTES_MAX, OPERATIONS_MAX
 from ._arguments import OMITTED, to_condition, to_consistency, to_flag, to_json, to_key, to_prefix, to_txn_level
@@ -20,7 +20,7 @@ from ._lease import Lease
 from ._lock import Lock
 from ._operations import Call
 from ._options import explained
-from ._plans import Plan, Result, Until
+from ._plans import Plan, Until
 from ._prefix_delete import PrefixDelete, prefix_to_delete, range_to_delete
 from ._requests import Pages, Update, check_atomic, check_batch, check_keys, check_results
 from ._reruns import ENCLOSING, record_lock, track
@@ -82,9 +82,9 @@ class Client(Core):
         *,
         timeout: Seconds = 10.0,
         connect_timeout: Seconds = 3.0,
-        tls: Union[bool, Tls, None] = None,
-        token: Optional[Token] = None,
-        cluster_id: Optional[str] = None,
+        tls: bool | Tls | None = None,
+        token: Token | None = None,
+        cluster_id: str | None = None,
         pending_operations_max: int = OPERATIONS_MAX,
         pending_bytes_max: int = BYTES_MAX,
         lazy: bool = False,
@@ -114,13 +114,11 @@ class Client(Core):
         key: Bytes,
         *,
         consistency: Consistency = "linearizable",
-        max_staleness: Optional[Seconds] = None,
-        timeout: Optional[Seconds] = None,
-    ) -> Optional[Entry]:
+        max_staleness: Seconds | None = None,
+        timeout: Seconds | None = None,
+    ) -> Entry | None:
         """Reads a key. Returns ``None`` if it does not exist."""
-        found: Optional[Entry] = (
-            self._run(Call((Get(key, consistency, max_staleness),), self._scope(timeout)))
-        ).result()
+        found: Entry | None = (self._run(Call((Get(key, consistency, max_staleness),), self._scope(timeout)))).result()
         return found
 
     @explained
@@ -130,8 +128,8 @@ class Client(Core):
         default: Any = None,
         *,
         consistency: Consistency = "linearizable",
-        max_staleness: Optional[Seconds] = None,
-        timeout: Optional[Seconds] = None,
+        max_staleness: Seconds | None = None,
+        timeout: Seconds | None = None,
     ) -> Any:
         """Reads and parses a JSON value. Returns ``default`` if the key does not exist."""
         entry = self.get(key, consistency=consistency, max_staleness=max_staleness, timeout=timeout)
@@ -142,11 +140,11 @@ class Client(Core):
         self,
         keys: Iterable[Bytes],
         *,
-        snapshot: Optional[bool] = None,
+        snapshot: bool | None = None,
         consistency: Consistency = "linearizable",
-        max_staleness: Optional[Seconds] = None,
-        timeout: Optional[Seconds] = None,
-    ) -> list[Optional[Entry]]:
+        max_staleness: Seconds | None = None,
+        timeout: Seconds | None = None,
+    ) -> list[Entry | None]:
         """Reads many keys at one instant, and returns their entries in the order of ``keys``.
 
         With ``snapshot=False`` or a stale level, each key is read separately.
@@ -162,11 +160,11 @@ class Client(Core):
         key: Bytes,
         value: Bytes,
         *,
-        ttl: Optional[Seconds] = None,
+        ttl: Seconds | None = None,
         keep_ttl: bool = False,
         if_absent: bool = False,
         if_version: VersionLike = OMITTED,
-        timeout: Optional[Seconds] = None,
+        timeout: Seconds | None = None,
     ) -> Version:
         """Writes a value and returns its version. With ``ttl``, the key expires after that many seconds.
 
@@ -185,11 +183,11 @@ class Client(Core):
         key: Bytes,
         value: object,
         *,
-        ttl: Optional[Seconds] = None,
+        ttl: Seconds | None = None,
         keep_ttl: bool = False,
         if_absent: bool = False,
         if_version: VersionLike = OMITTED,
-        timeout: Optional[Seconds] = None,
+        timeout: Seconds | None = None,
     ) -> Version:
         """Like :meth:`put`, but stores the value as JSON.
 
@@ -209,40 +207,40 @@ class Client(Core):
     def update(
         self,
         key: Bytes,
-        function: Callable[[Optional[Entry]], Bytes],
+        function: Callable[[Entry | None], Bytes],
         *,
-        ttl: Optional[Seconds] = ...,
+        ttl: Seconds | None = ...,
         keep_ttl: bool = ...,
-        max_attempts: Optional[int] = ...,
+        max_attempts: int | None = ...,
         consistency: CurrentConsistency = ...,
-        timeout: Optional[Seconds] = ...,
+        timeout: Seconds | None = ...,
     ) -> Entry: ...
 
     @overload
     def update(
         self,
         key: Bytes,
-        function: Callable[[Optional[Entry]], Union[Bytes, UpdateAction]],
+        function: Callable[[Entry | None], Bytes | UpdateAction],
         *,
-        ttl: Optional[Seconds] = ...,
+        ttl: Seconds | None = ...,
         keep_ttl: bool = ...,
-        max_attempts: Optional[int] = ...,
+        max_attempts: int | None = ...,
         consistency: CurrentConsistency = ...,
-        timeout: Optional[Seconds] = ...,
-    ) -> Optional[Entry]: ...
+        timeout: Seconds | None = ...,
+    ) -> Entry | None: ...
 
     @explained
     def update(
         self,
         key: Bytes,
-        function: Callable[[Optional[Entry]], Union[Bytes, UpdateAction]],
+        function: Callable[[Entry | None], Bytes | UpdateAction],
         *,
-        ttl: Optional[Seconds] = OMITTED,
+        ttl: Seconds | None = OMITTED,
         keep_ttl: bool = OMITTED,
-        max_attempts: Optional[int] = None,
+        max_attempts: int | None = None,
         consistency: CurrentConsistency = "linearizable",
-        timeout: Optional[Seconds] = None,
-    ) -> Optional[Entry]:
+        timeout: Seconds | None = None,
+    ) -> Entry | None:
         """Replaces a value with ``function(entry)`` atomically, and returns the stored entry.
 
         ``function`` gets ``None`` if the key does not exist.
@@ -263,19 +261,19 @@ class Client(Core):
         key: Bytes,
         function: Callable[[Any], object],
         *,
-        ttl: Optional[Seconds] = OMITTED,
+        ttl: Seconds | None = OMITTED,
         keep_ttl: bool = OMITTED,
-        max_attempts: Optional[int] = None,
+        max_attempts: int | None = None,
         consistency: CurrentConsistency = "linearizable",
-        timeout: Optional[Seconds] = None,
-    ) -> Optional[Entry]:
+        timeout: Seconds | None = None,
+    ) -> Entry | None:
         """Like :meth:`update`, but ``function`` gets the parsed value or ``None``, and its result is stored as JSON."""
         update = Update(
             self, key, function, ttl, keep_ttl, max_attempts, consistency, self._scope(timeout), is_json=True
         )
         return self._update(update, function)
 
-    def _update(self, update: Update, function: Callable[[Any], object]) -> Optional[Entry]:
+    def _update(self, update: Update, function: Callable[[Any], object]) -> Entry | None:
         with update.reruns:
             while True:
                 current = self._drive(update.read())
@@ -285,13 +283,13 @@ class Client(Core):
                     return update.entry
 
     @explained
-    def delete(self, key: Bytes, *, if_version: VersionLike = OMITTED, timeout: Optional[Seconds] = None) -> Deletion:
+    def delete(self, key: Bytes, *, if_version: VersionLike = OMITTED, timeout: Seconds | None = None) -> Deletion:
         """Deletes a key. The result is truthy if the key existed. Raises the same errors as :meth:`put`."""
         deletion: Deletion = (self._run(Call((Delete(key, if_version=if_version),), self._scope(timeout)))).result()
         return deletion
 
     @explained
-    def delete_prefix(self, prefix: Bytes, *, all: bool = False, timeout: Optional[Seconds] = None) -> int:
+    def delete_prefix(self, prefix: Bytes, *, all: bool = False, timeout: Seconds | None = None) -> int:
         """Deletes the keys with a prefix, and returns how many it has deleted. The empty prefix needs ``all=True``.
 
         It is not atomic: it scans the keys and deletes them in batches, so a key that is written meanwhile may remain.
@@ -305,22 +303,22 @@ class Client(Core):
         self,
         *,
         prefix: Bytes = OMITTED,
-        start: Optional[Bytes] = OMITTED,
-        start_after: Optional[Bytes] = OMITTED,
-        end: Optional[Bytes] = OMITTED,
-        timeout: Optional[Seconds] = None,
+        start: Bytes | None = OMITTED,
+        start_after: Bytes | None = OMITTED,
+        end: Bytes | None = OMITTED,
+        timeout: Seconds | None = None,
     ) -> int:
         """Like :meth:`delete_prefix`, for the keys of a :meth:`scan`. It refuses a bound that is ``None`` or empty."""
         return self._delete_keys("delete_range", range_to_delete(prefix, start, start_after, end), timeout)
 
-    def _delete_keys(self, method: str, request: Any, timeout: Optional[Seconds]) -> int:
+    def _delete_keys(self, method: str, request: Any, timeout: Seconds | None) -> int:
         with PrefixDelete(method, request, self._scope(timeout)) as deletion:
             self._drive(deletion.run())
         return deletion.deleted
 
     @explained
     def batch(
-        self, operations: Iterable[Union[Put, Delete]], *, atomic: bool = True, timeout: Optional[Seconds] = None
+        self, operations: Iterable[Put | Delete], *, atomic: bool = True, timeout: Seconds | None = None
     ) -> list[Written]:
         """Writes several keys, and returns for each what :meth:`put` or :meth:`delete` would return.
 
@@ -342,17 +340,17 @@ class Client(Core):
         self,
         *,
         prefix: Bytes = ...,
-        start: Optional[Bytes] = ...,
-        start_after: Optional[Bytes] = ...,
-        end: Optional[Bytes] = ...,
-        limit: Optional[int] = ...,
+        start: Bytes | None = ...,
+        start_after: Bytes | None = ...,
+        end: Bytes | None = ...,
+        limit: int | None = ...,
         reverse: bool = ...,
         keys_only: Literal[False] = ...,
         with_expiry: bool = ...,
-        snapshot: Optional[bool] = ...,
+        snapshot: bool | None = ...,
         consistency: Consistency = ...,
-        max_staleness: Optional[Seconds] = ...,
-        timeout: Optional[Seconds] = ...,
+        max_staleness: Seconds | None = ...,
+        timeout: Seconds | None = ...,
     ) -> Iterator[Entry]: ...
 
     @overload
@@ -360,17 +358,17 @@ class Client(Core):
         self,
         *,
         prefix: Bytes = ...,
-        start: Optional[Bytes] = ...,
-        start_after: Optional[Bytes] = ...,
-        end: Optional[Bytes] = ...,
-        limit: Optional[int] = ...,
+        start: Bytes | None = ...,
+        start_after: Bytes | None = ...,
+        end: Bytes | None = ...,
+        limit: int | None = ...,
         reverse: bool = ...,
         keys_only: Literal[True],
         with_expiry: bool = ...,
-        snapshot: Optional[bool] = ...,
+        snapshot: bool | None = ...,
         consistency: Consistency = ...,
-        max_staleness: Optional[Seconds] = ...,
-        timeout: Optional[Seconds] = ...,
+        max_staleness: Seconds | None = ...,
+        timeout: Seconds | None = ...,
     ) -> Iterator[KeyEntry]: ...
 
     @overload
@@ -378,36 +376,36 @@ class Client(Core):
         self,
         *,
         prefix: Bytes = ...,
-        start: Optional[Bytes] = ...,
-        start_after: Optional[Bytes] = ...,
-        end: Optional[Bytes] = ...,
-        limit: Optional[int] = ...,
+        start: Bytes | None = ...,
+        start_after: Bytes | None = ...,
+        end: Bytes | None = ...,
+        limit: int | None = ...,
         reverse: bool = ...,
         keys_only: bool,
         with_expiry: bool = ...,
-        snapshot: Optional[bool] = ...,
+        snapshot: bool | None = ...,
         consistency: Consistency = ...,
-        max_staleness: Optional[Seconds] = ...,
-        timeout: Optional[Seconds] = ...,
-    ) -> Iterator[Union[Entry, KeyEntry]]: ...
+        max_staleness: Seconds | None = ...,
+        timeout: Seconds | None = ...,
+    ) -> Iterator[Entry | KeyEntry]: ...
 
     @explained
     def scan(
         self,
         *,
         prefix: Bytes = OMITTED,
-        start: Optional[Bytes] = OMITTED,
-        start_after: Optional[Bytes] = OMITTED,
-        end: Optional[Bytes] = OMITTED,
-        limit: Optional[int] = None,
+        start: Bytes | None = OMITTED,
+        start_after: Bytes | None = OMITTED,
+        end: Bytes | None = OMITTED,
+        limit: int | None = None,
         reverse: bool = False,
         keys_only: bool = False,
         with_expiry: bool = False,
-        snapshot: Optional[bool] = None,
+        snapshot: bool | None = None,
         consistency: Consistency = "linearizable",
-        max_staleness: Optional[Seconds] = None,
-        timeout: Optional[Seconds] = None,
-    ) -> Iterator[Union[Entry, KeyEntry]]:
+        max_staleness: Seconds | None = None,
+        timeout: Seconds | None = None,
+    ) -> Iterator[Entry | KeyEntry]:
         """Iterates in byte order over the keys from ``start``, or after ``start_after``, to ``end`` (exclusive).
 
         ``timeout`` applies to each page of up to 1,000 entries. With ``with_expiry``, the entries have ``expires_at``.
@@ -427,18 +425,18 @@ class Client(Core):
         self,
         *,
         prefix: Bytes = ...,
-        start: Optional[Bytes] = ...,
-        start_after: Optional[Bytes] = ...,
-        end: Optional[Bytes] = ...,
+        start: Bytes | None = ...,
+        start_after: Bytes | None = ...,
+        end: Bytes | None = ...,
         limit: int = ...,
-        cursor: Optional[str] = ...,
+        cursor: str | None = ...,
         reverse: bool = ...,
         keys_only: Literal[False] = ...,
         with_expiry: bool = ...,
         snapshot: bool = ...,
         consistency: Consistency = ...,
-        max_staleness: Optional[Seconds] = ...,
-        timeout: Optional[Seconds] = ...,
+        max_staleness: Seconds | None = ...,
+        timeout: Seconds | None = ...,
     ) -> Page[Entry]: ...
 
     @overload
@@ -446,18 +444,18 @@ class Client(Core):
         self,
         *,
         prefix: Bytes = ...,
-        start: Optional[Bytes] = ...,
-        start_after: Optional[Bytes] = ...,
-        end: Optional[Bytes] = ...,
+        start: Bytes | None = ...,
+        start_after: Bytes | None = ...,
+        end: Bytes | None = ...,
         limit: int = ...,
-        cursor: Optional[str] = ...,
+        cursor: str | None = ...,
         reverse: bool = ...,
         keys_only: Literal[True],
         with_expiry: bool = ...,
         snapshot: bool = ...,
         consistency: Consistency = ...,
-        max_staleness: Optional[Seconds] = ...,
-        timeout: Optional[Seconds] = ...,
+        max_staleness: Seconds | None = ...,
+        timeout: Seconds | None = ...,
     ) -> Page[KeyEntry]: ...
 
     @overload
@@ -465,37 +463,37 @@ class Client(Core):
         self,
         *,
         prefix: Bytes = ...,
-        start: Optional[Bytes] = ...,
-        start_after: Optional[Bytes] = ...,
-        end: Optional[Bytes] = ...,
+        start: Bytes | None = ...,
+        start_after: Bytes | None = ...,
+        end: Bytes | None = ...,
         limit: int = ...,
-        cursor: Optional[str] = ...,
+        cursor: str | None = ...,
         reverse: bool = ...,
         keys_only: bool,
         with_expiry: bool = ...,
         snapshot: bool = ...,
         consistency: Consistency = ...,
-        max_staleness: Optional[Seconds] = ...,
-        timeout: Optional[Seconds] = ...,
-    ) -> Page[Union[Entry, KeyEntry]]: ...
+        max_staleness: Seconds | None = ...,
+        timeout: Seconds | None = ...,
+    ) -> Page[Entry | KeyEntry]: ...
 
     @explained
     def page(
         self,
         *,
         prefix: Bytes = OMITTED,
-        start: Optional[Bytes] = OMITTED,
-        start_after: Optional[Bytes] = OMITTED,
-        end: Optional[Bytes] = OMITTED,
+        start: Bytes | None = OMITTED,
+        start_after: Bytes | None = OMITTED,
+        end: Bytes | None = OMITTED,
         limit: int = 100,
-        cursor: Optional[str] = None,
+        cursor: str | None = None,
         reverse: bool = False,
         keys_only: bool = False,
         with_expiry: bool = False,
         snapshot: bool = False,
         consistency: Consistency = "linearizable",
-        max_staleness: Optional[Seconds] = None,
-        timeout: Optional[Seconds] = None,
+        max_staleness: Seconds | None = None,
+        timeout: Seconds | None = None,
     ) -> Page[Any]:
         """Reads up to ``limit`` entries of a :meth:`scan`, at most 10,000, with the cursors of its neighbours.
 
@@ -516,13 +514,13 @@ class Client(Core):
         self,
         *,
         prefix: Bytes = OMITTED,
-        start: Optional[Bytes] = OMITTED,
-        start_after: Optional[Bytes] = OMITTED,
-        end: Optional[Bytes] = OMITTED,
-        snapshot: Optional[bool] = None,
+        start: Bytes | None = OMITTED,
+        start_after: Bytes | None = OMITTED,
+        end: Bytes | None = OMITTED,
+        snapshot: bool | None = None,
         consistency: Consistency = "linearizable",
-        max_staleness: Optional[Seconds] = None,
-        timeout: Optional[Seconds] = None,
+        max_staleness: Seconds | None = None,
+        timeout: Seconds | None = None,
     ) -> int:
         """Counts the keys that :meth:`scan` would return, without reading values.
 
@@ -532,7 +530,7 @@ class Client(Core):
         request = scan_request(prefix, start, start_after, end, consistency=consistency, max_staleness=max_staleness)
         return self._drive(client_pages(self, request, None, timeout, snapshot).count())
 
-    def _scan(self, pages: Pages) -> Iterator[Union[Entry, KeyEntry]]:
+    def _scan(self, pages: Pages) -> Iterator[Entry | KeyEntry]:
         with contextlib.closing(pages):
             while (page := self._drive(pages.next())) is not None:
                 yield from pages.entries(page)
@@ -543,7 +541,7 @@ class Client(Core):
         *,
         prefix: Bytes = OMITTED,
         consistency: CurrentConsistency = "linearizable",
-        timeout: Optional[Seconds] = None,
+        timeout: Seconds | None = None,
     ) -> Snapshot:
         """Opens a snapshot, which has every write acknowledged so far: ``with db.snapshot() as snapshot``.
 
@@ -553,51 +551,51 @@ class Client(Core):
         """
         return self._snapshot(to_prefix(prefix), to_txn_level(consistency), timeout)
 
-    def _snapshot(self, prefix: bytes, level: int, timeout: Optional[Seconds]) -> Snapshot:
+    def _snapshot(self, prefix: bytes, level: int, timeout: Seconds | None) -> Snapshot:
         return Snapshot(self, self._drive(open_snapshot(self, self._scope(timeout), prefix, level)))
 
     @overload
-    def transact(
+    def transact[Result](
         self,
         function: Callable[[Transaction], Result],
         *,
-        max_attempts: Optional[int] = ...,
+        max_attempts: int | None = ...,
         consistency: CurrentConsistency = ...,
         with_versions: Literal[False] = ...,
-        timeout: Optional[Seconds] = ...,
+        timeout: Seconds | None = ...,
     ) -> Result: ...
 
     @overload
-    def transact(
+    def transact[Result](
         self,
         function: Callable[[Transaction], Result],
         *,
-        max_attempts: Optional[int] = ...,
+        max_attempts: int | None = ...,
         consistency: CurrentConsistency = ...,
         with_versions: Literal[True],
-        timeout: Optional[Seconds] = ...,
-    ) -> "Committed[Result]": ...
+        timeout: Seconds | None = ...,
+    ) -> Committed[Result]: ...
 
     @overload
-    def transact(
+    def transact[Result](
         self,
         function: Callable[[Transaction], Result],
         *,
-        max_attempts: Optional[int] = ...,
+        max_attempts: int | None = ...,
         consistency: CurrentConsistency = ...,
         with_versions: bool,
-        timeout: Optional[Seconds] = ...,
-    ) -> "Union[Result, Committed[Result]]": ...
+        timeout: Seconds | None = ...,
+    ) -> Result | Committed[Result]: ...
 
     @explained
     def transact(
         self,
         function: Callable[[Transaction], Any],
         *,
-        max_attempts: Optional[int] = None,
+        max_attempts: int | None = None,
         consistency: CurrentConsistency = "linearizable",
         with_versions: bool = False,
-        timeout: Optional[Seconds] = None,
+        timeout: Seconds | None = None,
     ) -> Any:
         """Runs ``function(tx)`` as one strictly serializable transaction, and returns its result.
 
@@ -633,7 +631,7 @@ class Client(Core):
         reads: Iterable[Bytes] = (),
         writes: Iterable[Write] = (),
         consistency: CurrentConsistency = "linearizable",
-        timeout: Optional[Seconds] = None,
+        timeout: Seconds | None = None,
     ) -> TxnResult:
         """Checks, reads and writes any keys atomically. Checks and reads see the state before the writes.
 
@@ -649,9 +647,9 @@ class Client(Core):
         *,
         min: int = ...,
         max: int = ...,
-        ttl: Optional[Seconds] = ...,
+        ttl: Seconds | None = ...,
         with_expiry: Literal[False] = ...,
-        timeout: Optional[Seconds] = ...,
+        timeout: Seconds | None = ...,
     ) -> int: ...
 
     @overload
@@ -662,9 +660,9 @@ class Client(Core):
         *,
         min: int = ...,
         max: int = ...,
-        ttl: Optional[Seconds] = ...,
+        ttl: Seconds | None = ...,
         with_expiry: Literal[True],
-        timeout: Optional[Seconds] = ...,
+        timeout: Seconds | None = ...,
     ) -> CounterEntry: ...
 
     @overload
@@ -675,10 +673,10 @@ class Client(Core):
         *,
         min: int = ...,
         max: int = ...,
-        ttl: Optional[Seconds] = ...,
+        ttl: Seconds | None = ...,
         with_expiry: bool,
-        timeout: Optional[Seconds] = ...,
-    ) -> Union[int, CounterEntry]: ...
+        timeout: Seconds | None = ...,
+    ) -> int | CounterEntry: ...
 
     @explained
     def increment(
@@ -688,10 +686,10 @@ class Client(Core):
         *,
         min: int = OMITTED,
         max: int = OMITTED,
-        ttl: Optional[Seconds] = None,
+        ttl: Seconds | None = None,
         with_expiry: bool = False,
-        timeout: Optional[Seconds] = None,
-    ) -> Union[int, CounterEntry]:
+        timeout: Seconds | None = None,
+    ) -> int | CounterEntry:
         """Adds to a 64-bit counter, and returns its new value. An absent key counts as 0, and only it gets ``ttl``.
 
         With ``with_expiry``, the result is a :class:`CounterEntry`. An ``OutOfRangeError`` always has the expiry.
@@ -707,9 +705,9 @@ class Client(Core):
         self,
         key: Bytes,
         *,
-        ttl: Optional[Seconds],
+        ttl: Seconds | None,
         if_version: VersionLike = OMITTED,
-        timeout: Optional[Seconds] = None,
+        timeout: Seconds | None = None,
     ) -> bool:
         """Replaces a key's expiry, or removes it with ``ttl=None``. Returns whether the key exists.
 
@@ -728,9 +726,9 @@ class Client(Core):
         initial: bool = False,
         expiries: bool = False,
         partial: bool = False,
-        cursor: Optional[str] = None,
+        cursor: str | None = None,
         progress_interval: Seconds = 5.0,
-        timeout: Optional[Seconds] = None,
+        timeout: Seconds | None = None,
     ) -> Watch:
         """Streams the changes of keys and prefixes, or of all keys if it names none, in whole transactions.
 
@@ -748,7 +746,7 @@ class Client(Core):
         return Watch(self, request, timeout)
 
     @explained
-    def lock(self, key: Bytes, *, ttl: Seconds = 10.0, value: Bytes = b"", timeout: Optional[Seconds] = None) -> Lock:
+    def lock(self, key: Bytes, *, ttl: Seconds = 10.0, value: Bytes = b"", timeout: Seconds | None = None) -> Lock:
         """Waits for a lock: ``with db.lock("{report}:lock") as lock``. Protect writes with ``lock.check``.
 
         Waiters get the lock in the order of their arrival.
@@ -759,7 +757,7 @@ class Client(Core):
         """
         return self._lock(key, ttl, value, timeout)
 
-    def _lock(self, key: Bytes, ttl: Seconds, value: Bytes, timeout: Optional[Seconds]) -> Lock:
+    def _lock(self, key: Bytes, ttl: Seconds, value: Bytes, timeout: Seconds | None) -> Lock:
         deadline = deadline_after(timeout)
         with self._acquiring(key, ttl, value, self._scope(None), waits=True) as lease:
             wait(lease, lease.is_ready, deadline)
@@ -772,8 +770,8 @@ class Client(Core):
 
     @explained
     def try_lock(
-        self, key: Bytes, *, ttl: Seconds = 10.0, value: Bytes = b"", timeout: Optional[Seconds] = None
-    ) -> Optional[Lock]:
+        self, key: Bytes, *, ttl: Seconds = 10.0, value: Bytes = b"", timeout: Seconds | None = None
+    ) -> Lock | None:
         """Acquires a lock as :meth:`lock` does, but returns ``None`` if it is held or has waiters."""
         scope, deadline = self._trying(timeout)
         with self._acquiring(key, ttl, value, scope, waits=False) as lease:
@@ -784,27 +782,27 @@ class Client(Core):
         """Disconnects. Pending operations fail with ``CLIENT_CLOSED``, sent writes with ``OUTCOME_UNKNOWN``."""
         join(self._close())
 
-    def __enter__(self) -> "Client":
+    def __enter__(self) -> Client:
         return self
 
     def __exit__(
-        self, kind: Optional[type[BaseException]], raised: Optional[BaseException], trace: Optional[TracebackType]
+        self, kind: type[BaseException] | None, raised: BaseException | None, trace: TracebackType | None
     ) -> None:
         self.close()
 
-    def _txn(self, row: Txn, timeout: Optional[Seconds]) -> TxnResult:
+    def _txn(self, row: Txn, timeout: Seconds | None) -> TxnResult:
         call = Call((row,), self._scope(timeout))
         result: TxnResult = (self._run(call)).result() if row.key else TxnResult([], [])
         return result
 
-    def _each(self, rows: Sequence[Row], timeout: Optional[Seconds]) -> list[Any]:
+    def _each(self, rows: Sequence[Row], timeout: Seconds | None) -> list[Any]:
         call = Call(rows, self._scope(timeout))
         if not rows:
             return []
         self._run(call)
         return check_results(call.results)
 
-    def _drive(self, plan: Plan[Result]) -> Result:
+    def _drive[Result](self, plan: Plan[Result]) -> Result:
         """Performs the waits of a plan, and returns its result."""
         try:
             while True:

@@ -2,11 +2,11 @@
 """The snapshots and transactions of the blocking client."""
 
 from collections.abc import Callable, Iterable, Iterator
-from typing import Any, Literal, Optional, Protocol, Union, overload
+from typing import Any, Literal, Protocol, overload
 
 from ._arguments import OMITTED, to_flag, to_key
 from ._options import explained
-from ._plans import Plan, Result
+from ._plans import Plan
 from ._requests import Pages, check_keys
 from ._rows import scan_request
 from ._snapshots import SnapshotView
@@ -17,9 +17,9 @@ from ._views import View
 
 
 class _Client(Protocol):
-    def _drive(self, plan: Plan[Result]) -> Result: ...
+    def _drive[Result](self, plan: Plan[Result]) -> Result: ...
 
-    def _scan(self, pages: Pages) -> Iterator[Union[Entry, KeyEntry]]: ...
+    def _scan(self, pages: Pages) -> Iterator[Entry | KeyEntry]: ...
 
 
 class _Reader:
@@ -28,19 +28,19 @@ class _Reader:
         self._view = view
 
     @explained
-    def get(self, key: Bytes, *, timeout: Optional[Seconds] = None) -> Optional[Entry]:
+    def get(self, key: Bytes, *, timeout: Seconds | None = None) -> Entry | None:
         """Reads a key. Returns ``None`` if it does not exist."""
         (entry,) = self.get_many([key], timeout=timeout)
         return entry
 
     @explained
-    def get_json(self, key: Bytes, default: Any = None, *, timeout: Optional[Seconds] = None) -> Any:
+    def get_json(self, key: Bytes, default: Any = None, *, timeout: Seconds | None = None) -> Any:
         """Reads and parses a JSON value. Returns ``default`` if the key does not exist."""
         entry = self.get(key, timeout=timeout)
         return default if entry is None else decode_json(entry.key, entry.value)
 
     @explained
-    def get_many(self, keys: Iterable[Bytes], *, timeout: Optional[Seconds] = None) -> list[Optional[Entry]]:
+    def get_many(self, keys: Iterable[Bytes], *, timeout: Seconds | None = None) -> list[Entry | None]:
         """Reads many keys, and returns their entries in the order of ``keys``."""
         return self._client._drive(self._view.get([to_key(key) for key in check_keys(keys)], timeout))
 
@@ -49,14 +49,14 @@ class _Reader:
         self,
         *,
         prefix: Bytes = ...,
-        start: Optional[Bytes] = ...,
-        start_after: Optional[Bytes] = ...,
-        end: Optional[Bytes] = ...,
-        limit: Optional[int] = ...,
+        start: Bytes | None = ...,
+        start_after: Bytes | None = ...,
+        end: Bytes | None = ...,
+        limit: int | None = ...,
         reverse: bool = ...,
         keys_only: Literal[False] = ...,
         with_expiry: bool = ...,
-        timeout: Optional[Seconds] = ...,
+        timeout: Seconds | None = ...,
     ) -> Iterator[Entry]: ...
 
     @overload
@@ -64,14 +64,14 @@ class _Reader:
         self,
         *,
         prefix: Bytes = ...,
-        start: Optional[Bytes] = ...,
-        start_after: Optional[Bytes] = ...,
-        end: Optional[Bytes] = ...,
-        limit: Optional[int] = ...,
+        start: Bytes | None = ...,
+        start_after: Bytes | None = ...,
+        end: Bytes | None = ...,
+        limit: int | None = ...,
         reverse: bool = ...,
         keys_only: Literal[True],
         with_expiry: bool = ...,
-        timeout: Optional[Seconds] = ...,
+        timeout: Seconds | None = ...,
     ) -> Iterator[KeyEntry]: ...
 
     @overload
@@ -79,30 +79,30 @@ class _Reader:
         self,
         *,
         prefix: Bytes = ...,
-        start: Optional[Bytes] = ...,
-        start_after: Optional[Bytes] = ...,
-        end: Optional[Bytes] = ...,
-        limit: Optional[int] = ...,
+        start: Bytes | None = ...,
+        start_after: Bytes | None = ...,
+        end: Bytes | None = ...,
+        limit: int | None = ...,
         reverse: bool = ...,
         keys_only: bool,
         with_expiry: bool = ...,
-        timeout: Optional[Seconds] = ...,
-    ) -> Iterator[Union[Entry, KeyEntry]]: ...
+        timeout: Seconds | None = ...,
+    ) -> Iterator[Entry | KeyEntry]: ...
 
     @explained
     def scan(
         self,
         *,
         prefix: Bytes = OMITTED,
-        start: Optional[Bytes] = OMITTED,
-        start_after: Optional[Bytes] = OMITTED,
-        end: Optional[Bytes] = OMITTED,
-        limit: Optional[int] = None,
+        start: Bytes | None = OMITTED,
+        start_after: Bytes | None = OMITTED,
+        end: Bytes | None = OMITTED,
+        limit: int | None = None,
         reverse: bool = False,
         keys_only: bool = False,
         with_expiry: bool = False,
-        timeout: Optional[Seconds] = None,
-    ) -> Iterator[Union[Entry, KeyEntry]]:
+        timeout: Seconds | None = None,
+    ) -> Iterator[Entry | KeyEntry]:
         """Iterates over keys in byte order, like the client's ``scan``."""
         request = scan_request(prefix, start, start_after, end, reverse, keys_only, with_expiry)
         return self._client._scan(self._view.pages(request, limit, timeout))
@@ -112,15 +112,15 @@ class _Reader:
         self,
         *,
         prefix: Bytes = ...,
-        start: Optional[Bytes] = ...,
-        start_after: Optional[Bytes] = ...,
-        end: Optional[Bytes] = ...,
+        start: Bytes | None = ...,
+        start_after: Bytes | None = ...,
+        end: Bytes | None = ...,
         limit: int = ...,
-        cursor: Optional[str] = ...,
+        cursor: str | None = ...,
         reverse: bool = ...,
         keys_only: Literal[False] = ...,
         with_expiry: bool = ...,
-        timeout: Optional[Seconds] = ...,
+        timeout: Seconds | None = ...,
     ) -> Page[Entry]: ...
 
     @overload
@@ -128,15 +128,15 @@ class _Reader:
         self,
         *,
         prefix: Bytes = ...,
-        start: Optional[Bytes] = ...,
-        start_after: Optional[Bytes] = ...,
-        end: Optional[Bytes] = ...,
+        start: Bytes | None = ...,
+        start_after: Bytes | None = ...,
+        end: Bytes | None = ...,
         limit: int = ...,
-        cursor: Optional[str] = ...,
+        cursor: str | None = ...,
         reverse: bool = ...,
         keys_only: Literal[True],
         with_expiry: bool = ...,
-        timeout: Optional[Seconds] = ...,
+        timeout: Seconds | None = ...,
     ) -> Page[KeyEntry]: ...
 
     @overload
@@ -144,31 +144,31 @@ class _Reader:
         self,
         *,
         prefix: Bytes = ...,
-        start: Optional[Bytes] = ...,
-        start_after: Optional[Bytes] = ...,
-        end: Optional[Bytes] = ...,
+        start: Bytes | None = ...,
+        start_after: Bytes | None = ...,
+        end: Bytes | None = ...,
         limit: int = ...,
-        cursor: Optional[str] = ...,
+        cursor: str | None = ...,
         reverse: bool = ...,
         keys_only: bool,
         with_expiry: bool = ...,
-        timeout: Optional[Seconds] = ...,
-    ) -> Page[Union[Entry, KeyEntry]]: ...
+        timeout: Seconds | None = ...,
+    ) -> Page[Entry | KeyEntry]: ...
 
     @explained
     def page(
         self,
         *,
         prefix: Bytes = OMITTED,
-        start: Optional[Bytes] = OMITTED,
-        start_after: Optional[Bytes] = OMITTED,
-        end: Optional[Bytes] = OMITTED,
+        start: Bytes | None = OMITTED,
+        start_after: Bytes | None = OMITTED,
+        end: Bytes | None = OMITTED,
         limit: int = 100,
-        cursor: Optional[str] = None,
+        cursor: str | None = None,
         reverse: bool = False,
         keys_only: bool = False,
         with_expiry: bool = False,
-        timeout: Optional[Seconds] = None,
+        timeout: Seconds | None = None,
     ) -> Page[Any]:
         """Returns entries and cursors, like the client's ``page``."""
         request = scan_request(prefix, start, start_after, end, reverse, keys_only, with_expiry)
@@ -179,10 +179,10 @@ class _Reader:
         self,
         *,
         prefix: Bytes = OMITTED,
-        start: Optional[Bytes] = OMITTED,
-        start_after: Optional[Bytes] = OMITTED,
-        end: Optional[Bytes] = OMITTED,
-        timeout: Optional[Seconds] = None,
+        start: Bytes | None = OMITTED,
+        start_after: Bytes | None = OMITTED,
+        end: Bytes | None = OMITTED,
+        timeout: Seconds | None = None,
     ) -> int:
         """Counts the keys that :meth:`scan` would return."""
         request = scan_request(prefix, start, start_after, end)
@@ -201,7 +201,7 @@ class Snapshot(_Reader):
         """Lets the nodes free the snapshot's space. It is idempotent, and never fails."""
         self._client._drive(self._view.close())
 
-    def __enter__(self) -> "Snapshot":
+    def __enter__(self) -> Snapshot:
         return self
 
     def __exit__(self, *_: object) -> None:
@@ -219,7 +219,7 @@ class Transaction(_Reader, TxWrites[None]):
     _touched = True  # type: ignore[assignment]
 
     @explained
-    def get(self, key: Bytes, *, with_expiry: bool = False, timeout: Optional[Seconds] = None) -> Optional[Entry]:
+    def get(self, key: Bytes, *, with_expiry: bool = False, timeout: Seconds | None = None) -> Entry | None:
         """Reads a key. Only with ``with_expiry`` does the entry have ``expires_at``; a touch is then a conflict too."""
         if to_flag("with_expiry", with_expiry):
             return self._client._drive(self._view.get_with_expiry(to_key(key), timeout))

@@ -5,7 +5,6 @@ import socket
 import ssl
 from collections.abc import Mapping
 from dataclasses import dataclass
-from typing import Optional, Union
 
 from ._credentials import CredentialFile, Unusable, decode, parse_ca
 from ._endpoints import split_address
@@ -16,8 +15,6 @@ _PROBE_TIMEOUT = 2.0
 # OpenSSL's X509_V_ERR_CERT_NOT_YET_VALID and CERT_HAS_EXPIRED, and HOSTNAME_MISMATCH and IP_ADDRESS_MISMATCH.
 _OUTSIDE_VALIDITY = (9, 10)
 _MISNAMED = (62, 64)
-# X509_V_FLAG_PARTIAL_CHAIN, which ssl names only from Python 3.10 on.
-_PARTIAL_CHAIN = 0x80000
 
 
 @dataclass(frozen=True)
@@ -27,11 +24,11 @@ class Tls:
     Without ``ca_file`` and ``ca``, the client trusts ``ca.crt`` in ``NORIKV_CERTS_DIR``, or else the system's CAs.
     """
 
-    ca_file: "Union[str, os.PathLike[str], None]" = None
+    ca_file: str | os.PathLike[str] | None = None
     """A PEM file with one or more CA certificates. It is read again for each new connection."""
-    ca: Union[str, bytes, None] = None
+    ca: str | bytes | None = None
     """The same as PEM text."""
-    server_name: Optional[str] = None
+    server_name: str | None = None
     """The name that the nodes' certificates must contain. By default, the host of each endpoint."""
 
 
@@ -45,7 +42,7 @@ class Trust:
         if tls.ca_file is not None and tls.ca is not None:
             raise error("INVALID_ARGUMENT", "Tls has both ca_file and ca; pass only one")
         self.server_name = tls.server_name or None
-        self._file: Optional[CredentialFile] = None
+        self._file: CredentialFile | None = None
         self._pem = ""
         directory = environment.get("NORIKV_CERTS_DIR")
         try:
@@ -81,14 +78,14 @@ class Trust:
         context.minimum_version = ssl.TLSVersion.TLSv1_2
         context.set_alpn_protocols([protocol])
         # Like gRPC, trust an intermediate CA without its root.
-        context.verify_flags |= _PARTIAL_CHAIN
+        context.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN
         if roots := self.roots():
             context.load_verify_locations(cadata=roots)
         else:
             context.load_default_certs()
         return context
 
-    def diagnose(self, address: str) -> Optional[str]:
+    def diagnose(self, address: str) -> str | None:
         """Returns why TLS to ``address`` cannot succeed, or ``None`` if the failure may be transient. Blocks.
 
         gRPC reports a failed handshake only as text, which differs between versions and often lacks the cause. So
@@ -108,7 +105,7 @@ class Trust:
                     "the endpoint does not use TLS. Start the node with --certs-dir, or connect in plaintext with "
                     "tls=False"
                 )
-        except (OSError, ValueError):
+        except OSError, ValueError:
             pass
         return None
 
@@ -128,9 +125,7 @@ class Trust:
         return f"the node's certificate is not trusted by {self._source} ({failure.verify_message}). {fix}"
 
 
-def resolve_trust(
-    tls: Union[bool, Tls, None], scheme: Optional[str], environment: Mapping[str, str]
-) -> Optional[Trust]:
+def resolve_trust(tls: bool | Tls | None, scheme: str | None, environment: Mapping[str, str]) -> Trust | None:
     """Returns ``None`` for plaintext. The option and the endpoints' scheme take precedence over the environment."""
     if not (tls is None or isinstance(tls, (bool, Tls))):
         raise TypeError(f"tls must be True, False or norikv.Tls(ca_file=…), not {type(tls).__name__}")

@@ -3,13 +3,13 @@
 import functools
 import os
 from collections.abc import Awaitable, Callable, Mapping
-from typing import Any, Optional, Union
+from typing import Any
 
 from ._credentials import CredentialFile, Unusable, parse_token
 from ._errors import error
 
-Token = Union[str, Callable[[], str]]
-AsyncToken = Union[str, Callable[[], Union[str, Awaitable[str]]]]
+Token = str | Callable[[], str]
+AsyncToken = str | Callable[[], str | Awaitable[str]]
 
 
 class Postponed(Exception):
@@ -19,7 +19,7 @@ class Postponed(Exception):
 class TokenSource:
     """Supplies the token of each new stream."""
 
-    def __init__(self, name: str, fetch: Callable[[], Any], file: Optional[CredentialFile] = None) -> None:
+    def __init__(self, name: str, fetch: Callable[[], Any], file: CredentialFile | None = None) -> None:
         self.name = name
         self.fetch = fetch
         """Returns the argument of :meth:`metadata`. A program's callback may raise."""
@@ -43,7 +43,7 @@ class TokenSource:
         return f"The token came from {self.name}" + (f", which now {problem}" if problem else "")
 
 
-def resolve_token(token: Optional[AsyncToken], environment: Mapping[str, str]) -> Optional[TokenSource]:
+def resolve_token(token: AsyncToken | None, environment: Mapping[str, str]) -> TokenSource | None:
     """Returns ``None`` if there is no token. The option takes precedence over the environment."""
     if callable(token):
         return TokenSource("the token callback", token)

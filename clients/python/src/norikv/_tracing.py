@@ -1,10 +1,9 @@
 """Joins the application's OpenTelemetry trace, without importing OpenTelemetry."""
 
 import sys
-from typing import Optional
 
 
-def current_traceparent() -> Optional[str]:
+def current_traceparent() -> str | None:
     """Returns the W3C ``traceparent`` of the caller's active span, if the application has loaded the API."""
     # The function is also missing while another thread imports the module.
     get_current_span = getattr(sys.modules.get("opentelemetry.trace"), "get_current_span", None)

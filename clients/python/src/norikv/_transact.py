@@ -8,7 +8,7 @@ import threading
 from collections.abc import Callable, Iterable, Iterator
 from concurrent.futures import Future
 from types import AsyncGeneratorType, CoroutineType, GeneratorType
-from typing import Any, Optional, Union, cast, get_args
+from typing import Any, cast
 
 from ._arguments import LINEARIZABLE, to_flag
 from ._clock import monotonic
@@ -52,7 +52,7 @@ class Transact:
         client: object,
         latest_conflict: LatestConflict,
         function: Callable[..., object],
-        max_attempts: Optional[int],
+        max_attempts: int | None,
         with_versions: bool,
         level: int,
         scope: Scope,
@@ -71,7 +71,7 @@ class Transact:
         self._started_at = tick()
 
     @contextmanager
-    def running(self) -> Iterator["Run"]:
+    def running(self) -> Iterator[Run]:
         run = Run(self.scope, self.reruns, self._contended, self._level)
         try:
             yield run
@@ -85,7 +85,7 @@ class Transact:
             run.end()
             run.on_use = None
 
-    def finish(self, run: "Run") -> Plan[bool]:
+    def finish(self, run: Run) -> Plan[bool]:
         """Commits a run. Returns ``False`` if the function must run again."""
         try:
             yield from run.settle()
@@ -113,7 +113,7 @@ class Transact:
             raise self.timed_out(run)
         return False
 
-    def result(self, run: "Run", result: Any) -> Any:
+    def result(self, run: Run, result: Any) -> Any:
         if ENCLOSING.get():
             record(runs_of(self.reruns.client), run.unwritten_reads(), self._started_at)
         if run.has_increments:
@@ -123,10 +123,10 @@ class Transact:
     def time_left(self) -> float:
         return self.scope.deadline - monotonic()
 
-    def timed_out(self, run: "Run") -> NoriError:
+    def timed_out(self, run: Run) -> NoriError:
         return self._timeout(None if isinstance(run.failure, ConflictError) else run.failure, bool(run.pending))
 
-    def _timeout(self, failure: Optional[NoriError], is_reading: bool = False) -> NoriError:
+    def _timeout(self, failure: NoriError | None, is_reading: bool = False) -> NoriError:
         """Keeps the message and the details of the request that has failed."""
         conflict = self._conflict and f"{self._conflict} (conflicts: {self.reruns.conflicts})"
         state = "A read got no response" if is_reading else "Its function did not return in time"
@@ -135,7 +135,7 @@ class Transact:
         kind = type(failure) if isinstance(failure, DeadlineExceededError) else DeadlineExceededError
         return kind("DEADLINE_EXCEEDED", message, retry_after=failure.retry_after if failure else None)
 
-    def _explain_timeout(self, raised: Exception, run: "Run") -> None:
+    def _explain_timeout(self, raised: Exception, run: Run) -> None:
         """Adds the conflicts and the outcome to the timeout of a request."""
         failure = run.failure
         if isinstance(failure, DeadlineExceededError) and raised.args == failure.args:
@@ -166,7 +166,7 @@ class Run(Notifier):
         reruns.reads = ClientReads()
         self.writes = WriteBuffer(reruns.reads)
         self.has_increments = False
-        self.failure: Optional[NoriError] = None
+        self.failure: NoriError | None = None
         """Why the run cannot commit. After ``CONFLICT``, another run may."""
         self.contended = b""
         """The key or range of a ``CONFLICT``."""
@@ -175,7 +175,7 @@ class Run(Notifier):
         """The reads in flight."""
         self.versions: dict[bytes, Version] = {}
         """What the commit has written."""
-        self.on_use: Optional[Callable[[], None]] = None
+        self.on_use: Callable[[], None] | None = None
         """Called by each thread or task that uses the run."""
         self._scope = scope
         self._level = level
@@ -186,7 +186,7 @@ class Run(Notifier):
         self._adding = threading.RLock()
         self._fetching = threading.Lock()
         self._wanted: dict[bytes, None] = {}
-        self._reads: dict[bytes, Optional[Entry]] = {}
+        self._reads: dict[bytes, Entry | None] = {}
         self._ranges: list[tuple[Any, str, bytes]] = []
         """What each page has covered, and the description and hint of its scan."""
         self._is_in_failed_read: Callable[[bytes], bool] = lambda _: False
@@ -196,7 +196,7 @@ class Run(Notifier):
         with self._adding:
             self.has_ended = True
 
-    def add(self, part: Union[Write, Check]) -> None:
+    def add(self, part: Write | Check) -> None:
         self.check_usable()
         with self._adding:
             self._check_running()
@@ -205,7 +205,7 @@ class Run(Notifier):
             else:
                 self.writes.add(part)
 
-    def check_usable(self, timeout: Optional[Seconds] = None) -> None:
+    def check_usable(self, timeout: Seconds | None = None) -> None:
         self._check_running()
         self.check_failure()
         if self.on_use is not None:
@@ -231,7 +231,7 @@ class Run(Notifier):
         elif isinstance(result, BaseException):
             self.fail_unfinished("returned an exception", "Raise it instead")
         for each in (result, *items_of(result)):
-            if isinstance(each, get_args(Write)):
+            if isinstance(each, Write):
                 self.fail_unfinished("returned a write", "Write through tx, as with tx.put(…)")
             elif isinstance(each, CoroutineType) and inspect.getcoroutinestate(each) == inspect.CORO_CREATED:
                 each.close()
@@ -254,10 +254,10 @@ class Run(Notifier):
             return True
         return any(is_covered(covered, key) for covered, _, _ in self._ranges)
 
-    def unwritten_reads(self) -> list[tuple[bytes, Optional[Entry]]]:
+    def unwritten_reads(self) -> list[tuple[bytes, Entry | None]]:
         return [(key, entry) for key, entry in self._reads.items() if key not in self.versions]
 
-    def get(self, keys: list[bytes], timeout: Optional[Seconds]) -> Plan[list[Optional[Entry]]]:
+    def get(self, keys: list[bytes], timeout: Seconds | None) -> Plan[list[Entry | None]]:
         self.check_usable(timeout)
         own = self.writes.get(keys, self._reads)
         if missing := [key for key in keys if key not in own and key not in self._reads]:
@@ -266,7 +266,7 @@ class Run(Notifier):
                 yield from self._fetch(lambda: all(key in self._reads for key in missing))
         return [own[key] if key in own else self._reads[key] for key in keys]
 
-    def get_with_expiry(self, key: bytes, timeout: Optional[Seconds]) -> Plan[Optional[Entry]]:
+    def get_with_expiry(self, key: bytes, timeout: Seconds | None) -> Plan[Entry | None]:
         """A touch keeps the version, so the check of a get could not protect an expiry. The range of a scan does."""
         pages = self.pages(ScanRequest(start=key, end=key, end_inclusive=True, with_expiry=True), 1, timeout)
         while (page := (yield from pages.next())) is not None:
@@ -276,7 +276,7 @@ class Run(Notifier):
                 return entry
         return None
 
-    def pages(self, request: Any, limit: Optional[int], timeout: Optional[Seconds]) -> Pages:
+    def pages(self, request: Any, limit: int | None, timeout: Seconds | None) -> Pages:
         self.check_usable(timeout)
         return _RunPages(self, request, limit, self._scope)
 
@@ -425,12 +425,12 @@ class Run(Notifier):
 
 
 class _RunPages(Pages):
-    def __init__(self, run: Run, request: Any, limit: Optional[int], scope: Scope) -> None:
+    def __init__(self, run: Run, request: Any, limit: int | None, scope: Scope) -> None:
         super().__init__(request, limit, scope)
         self._run = run
-        self._overlay: Optional[Overlay] = None
+        self._overlay: Overlay | None = None
 
-    def next(self) -> Plan[Optional[ScanPage]]:
+    def next(self) -> Plan[ScanPage | None]:
         request = self._request
         if self._overlay is None:
             self._run.check_usable()
@@ -449,7 +449,7 @@ class _RunPages(Pages):
             del page[self._limit - self._key_count :]
         return page
 
-    def entries(self, page: ScanPage) -> Iterator[Union[Entry, KeyEntry]]:
+    def entries(self, page: ScanPage) -> Iterator[Entry | KeyEntry]:
         for entry in page:
             self._run.check_usable()
             yield entry

@@ -1,7 +1,7 @@
 """The parts of a transaction, its row, and its result."""
 
 from collections.abc import Iterable
-from typing import Any, Literal, NamedTuple, Optional, Union, cast
+from typing import Any, Literal, NamedTuple, cast
 
 from ._arguments import BATCH_BYTES_MAX, OMITTED, to_condition, to_int64, to_key, to_list, to_ms, to_version
 from ._clock import wall_time
@@ -34,7 +34,7 @@ class Check:
             raise error("INVALID_ARGUMENT", "A check takes exactly one of version=…, absent=True and present=True")
 
 
-def check_of(key: bytes, version: Optional[Version]) -> Check:
+def check_of(key: bytes, version: Version | None) -> Check:
     """The check that a key is as it was read. ``None`` means that it was absent."""
     return Check(key, absent=True) if version is None else Check(key, version=version)
 
@@ -52,7 +52,7 @@ class Increment:
         *,
         min: int = OMITTED,
         max: int = OMITTED,
-        ttl: Optional[Seconds] = None,
+        ttl: Seconds | None = None,
     ) -> None:
         self.key = to_key(key)
         self.by = to_int64("by", by)
@@ -69,23 +69,23 @@ class Touch:
     __slots__ = ("key", "ttl_ms")
 
     @explained
-    def __init__(self, key: Bytes, *, ttl: Optional[Seconds]) -> None:
+    def __init__(self, key: Bytes, *, ttl: Seconds | None) -> None:
         self.key = to_key(key)
         self.ttl_ms = to_ms("ttl", ttl, INTEGER_MAX)
 
 
-Write = Union[Put, Delete, Increment, Touch]
+Write = Put | Delete | Increment | Touch
 
 
 class WriteResult(NamedTuple):
     """The result of one write of a transaction."""
 
     version: Version
-    deleted: Optional[bool]
+    deleted: bool | None
     """For a ``Delete``: whether the key existed."""
-    value: Optional[int]
+    value: int | None
     """For an ``Increment``: the new value."""
-    expires_at: Optional[float]
+    expires_at: float | None
     """When the key now expires, in Unix seconds of cluster time."""
 
 
@@ -94,23 +94,23 @@ class _RejectionFields(NamedTuple):
     index: int  # type: ignore[assignment]  # shadows tuple.index, which is not needed here
     """A position in ``checks`` if the reason is ``check``, and otherwise in ``writes``."""
     key: bytes
-    current: Optional[Version]
+    current: Version | None
     """The key's version. ``None`` if the key does not exist."""
 
 
 class Rejection(_RejectionFields):
     """The first condition of a transaction that did not hold. It unpacks as reason, index, key and current."""
 
-    expires_at = cast("Optional[float]", None)
+    expires_at = cast("float | None", None)
     """For the reason ``bounds``: when the counter expires, in Unix seconds of cluster time."""
 
 
 class TxnResult(NamedTuple):
     """The result of a transaction. It is truthy if the transaction was committed."""
 
-    reads: list[Optional[Entry]]
+    reads: list[Entry | None]
     writes: list[WriteResult]
-    failed: Optional[Rejection] = None
+    failed: Rejection | None = None
     """If set, nothing was written, and ``reads`` and ``writes`` are empty."""
 
     @property
@@ -192,7 +192,7 @@ class Txn:
 class Claimed(NamedTuple):
     """The result of a claim: the lock's token, or else the waiter's ticket."""
 
-    token: Optional[Version]
+    token: Version | None
     ticket: int = 0
 
 
@@ -232,14 +232,14 @@ def _encode_write(write: Write) -> dict[str, Any]:
     return {"kind": 2, "key": write.key}
 
 
-def out_of_range(message: str, key: bytes, current: Optional[Version], expires_at: Optional[float]) -> NoriError:
+def out_of_range(message: str, key: bytes, current: Version | None, expires_at: float | None) -> NoriError:
     failure = error("OUT_OF_RANGE", message, key=key, current=current)
     if expires_at is not None:
         failure.expires_at, failure.retry_after = expires_at, max(0.001, expires_at - wall_time())
     return failure
 
 
-def incremented(result: TxnResult, increment: Increment, with_expiry: bool) -> Union[int, CounterEntry]:
+def incremented(result: TxnResult, increment: Increment, with_expiry: bool) -> int | CounterEntry:
     """Returns the result of the client's ``increment``."""
     if result.failed is not None:
         bounds = (("min", increment.min), ("max", increment.max))
@@ -251,7 +251,7 @@ def incremented(result: TxnResult, increment: Increment, with_expiry: bool) -> U
     return CounterEntry(value or 0, version, expires_at) if with_expiry else value or 0
 
 
-def touching(key: Bytes, ttl: Optional[Seconds], if_version: VersionLike) -> Txn:
+def touching(key: Bytes, ttl: Seconds | None, if_version: VersionLike) -> Txn:
     """Returns the transaction of the client's ``touch``."""
     checks = [] if (version := to_version(if_version)) is None else [Check(key, version=version)]
     return Txn(checks, writes=[Touch(key, ttl=ttl)])

@@ -3,7 +3,7 @@
 import inspect
 import re
 from collections.abc import Callable, Mapping
-from typing import Any, NamedTuple, Optional, Union
+from typing import Any, NamedTuple
 
 import grpc
 
@@ -25,7 +25,7 @@ _CHANNEL_OPTIONS = (
     # gRPC would resend a write with age 0, as if it were a first attempt.
     ("grpc.enable_retries", 0),
     # Replace a connection on which no byte has arrived for 8 seconds: behind a load balancer, the next may reach
-    # another node. Newer gRPC versions use ping_timeout_ms, older ones keepalive_timeout_ms.
+    # another node.
     ("grpc.keepalive_time_ms", KEEPALIVE_TIME * 1000),
     ("grpc.keepalive_timeout_ms", KEEPALIVE_TIMEOUT * 1000),
     ("grpc.http2.ping_timeout_ms", KEEPALIVE_TIMEOUT * 1000),
@@ -53,11 +53,11 @@ class Ending(NamedTuple):
     """Why a stream ended, or could not be opened."""
 
     reason: str
-    refusal: Optional[str] = None
+    refusal: str | None = None
     """If waiting cannot help, the error code: ``UNAUTHENTICATED``, ``CLUSTER_MISMATCH``, or for TLS ``UNAVAILABLE``."""
     needs_diagnosis: bool = False
     """No TLS connection was established. :meth:`Transport.diagnose` finds out whether that is a refusal."""
-    cluster_id: Optional[str] = None
+    cluster_id: str | None = None
     """For ``CLUSTER_MISMATCH``: the node's cluster."""
 
 
@@ -67,8 +67,8 @@ class Transport:
     def __init__(
         self,
         endpoints: Endpoints,
-        tls: Union[bool, Tls, None],
-        token: Optional[AsyncToken],
+        tls: bool | Tls | None,
+        token: AsyncToken | None,
         environment: Mapping[str, str],
         upgrade_timeout: float = 0,
     ) -> None:
@@ -102,7 +102,7 @@ class Transport:
         """Whether a stream may leave gRPC. Without roots, gRPC trusts CAs of its own, which ``ssl`` does not know."""
         return self.upgrade_timeout > 0 and can_replace_grpc() and (self.trust is None or bool(self.trust.roots()))
 
-    def ending(self, details: Optional[str], code: Any) -> Ending:
+    def ending(self, details: str | None, code: Any) -> Ending:
         """Interprets the status of an ended stream."""
         _, connect_failed, text = (details or "").rpartition("last error: ")
         text = re.sub(r"^[A-Z_]+: (ipv[46]:\S+: )?", "", text) or f"the stream ended with {code.name}"

@@ -1,20 +1,19 @@
 """The write methods of ``tx``. They only fill a buffer, so both clients share them."""
 
 import copy
-from typing import Generic, Optional, cast
+from typing import cast
 
 from ._arguments import OMITTED, to_json
 from ._errors import InvalidArgumentError
 from ._increment_result import AwaitableIncrementResult, IncrementResult, refuse_if_caused
 from ._options import explained
-from ._plans import Result
 from ._rows import Delete, Put
 from ._transact import Run
 from ._transactions import Check, Increment, Touch, Write
 from ._types import Bytes, Seconds
 
 
-class TxWrites(Generic[Result]):
+class TxWrites[Result]:
     _view: Run
     _buffered: Result
     """What each method returns."""
@@ -22,7 +21,7 @@ class TxWrites(Generic[Result]):
     """The commit fails unless a touched key exists. So code that tests the result, as for the client, gets true."""
 
     @explained
-    def put(self, key: Bytes, value: Bytes, *, ttl: Optional[Seconds] = None, keep_ttl: bool = False) -> Result:
+    def put(self, key: Bytes, value: Bytes, *, ttl: Seconds | None = None, keep_ttl: bool = False) -> Result:
         """Writes a value at the commit. Later gets return it, with ``None`` as its version."""
         try:
             return self._write(Put(key, value, ttl=ttl, keep_ttl=keep_ttl))
@@ -31,7 +30,7 @@ class TxWrites(Generic[Result]):
             raise
 
     @explained
-    def put_json(self, key: Bytes, value: object, *, ttl: Optional[Seconds] = None, keep_ttl: bool = False) -> Result:
+    def put_json(self, key: Bytes, value: object, *, ttl: Seconds | None = None, keep_ttl: bool = False) -> Result:
         """Like :meth:`put`, but stores the value as JSON."""
         try:
             return self.put(key, to_json(key, value), ttl=ttl, keep_ttl=keep_ttl)
@@ -52,7 +51,7 @@ class TxWrites(Generic[Result]):
         *,
         min: int = OMITTED,
         max: int = OMITTED,
-        ttl: Optional[Seconds] = None,
+        ttl: Seconds | None = None,
     ) -> Result:
         """Adds to a counter without reading it. Outside its bounds, ``transact`` raises ``OutOfRangeError``.
 
@@ -65,7 +64,7 @@ class TxWrites(Generic[Result]):
         return cast(Result, kind(self._view, buffered))
 
     @explained
-    def touch(self, key: Bytes, *, ttl: Optional[Seconds]) -> Result:
+    def touch(self, key: Bytes, *, ttl: Seconds | None) -> Result:
         """Replaces a key's expiry. If the key does not exist, ``transact`` raises ``ConditionError``."""
         self._write(Touch(key, ttl=ttl))
         return self._touched

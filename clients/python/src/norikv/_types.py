@@ -7,7 +7,7 @@ import enum
 import re
 from collections.abc import Iterator, Mapping, Sequence
 from datetime import timedelta
-from typing import TYPE_CHECKING, Any, Generic, Literal, NamedTuple, Optional, TypeVar, Union, cast
+from typing import Any, Literal, NamedTuple, cast
 
 from ._json import decode
 
@@ -22,10 +22,10 @@ _VERSION_FORMS = (
     rf"\{{ *index *: *{_INDEX} *, *term *: *{_TERM} *\}}",
 )
 
-Bytes = Union[str, bytes, bytearray, memoryview]
+Bytes = str | bytes | bytearray | memoryview
 """A key or value. A ``str`` is sent as UTF-8."""
 
-Seconds = Union[float, timedelta]
+Seconds = float | timedelta
 
 Consistency = Literal["lease", "linearizable", "stale"]
 """The consistency level of a read.
@@ -48,7 +48,7 @@ class Version(NamedTuple):
         return f"{self.term}.{self.index}"
 
     @classmethod
-    def parse(cls, text: "VersionLike") -> "Version":
+    def parse(cls, text: VersionLike) -> Version:
         """Reads ``3.14``, or a version in the JSON of any SDK. Raises ``InvalidArgumentError`` for anything else."""
         if isinstance(text, (tuple, list)) and [type(part) for part in text] == [int, int]:
             return checked_version(*text)
@@ -70,7 +70,7 @@ def checked_version(term: int, index: int) -> Version:
     raise InvalidArgumentError("INVALID_ARGUMENT", message)
 
 
-VersionLike = Union[Version, str, list[int], Mapping[str, Union[int, str]]]
+VersionLike = Version | str | list[int] | Mapping[str, int | str]
 """A version as any SDK, route or command serializes it, before or after that JSON is parsed."""
 
 
@@ -109,7 +109,7 @@ class Entry(_EntryFields):
     """A key with its value and version. It unpacks and compares as a tuple of these three."""
 
     # Without an annotation, because serializers take the type hints of a named tuple for its fields.
-    expires_at = cast("Optional[float]", None)
+    expires_at = cast("float | None", None)
     """When the key expires, in Unix seconds of cluster time. A scan sets it only with ``with_expiry``."""
 
     @property
@@ -131,7 +131,7 @@ class KeyEntry(NamedTuple):
     """An entry of a scan with ``keys_only``. It has no value and no version."""
 
     key: bytes
-    expires_at: Optional[float] = None
+    expires_at: float | None = None
     """When the key expires, in Unix seconds of cluster time. Set only with ``with_expiry``."""
 
     @property
@@ -159,41 +159,25 @@ class Versions(Mapping[Bytes, Version]):
         return repr(self._versions)
 
 
-Item = TypeVar("Item")
+class Committed[Item](NamedTuple):
+    """The result of ``transact`` with ``with_versions``: that of the function, and the versions of its writes."""
 
-# At run time, a named tuple can be generic only from Python 3.11 on.
-if TYPE_CHECKING:
+    result: Item
+    versions: Versions
 
-    class _PageFields(NamedTuple, Generic[Item]):
-        entries: list[Item]
-        cursor: Optional[str]
 
-    class Page(_PageFields[Item]):
-        previous: Optional[str]
+class _PageFields[Item](NamedTuple):
+    entries: list[Item]
+    cursor: str | None
 
-    class Committed(NamedTuple, Generic[Item]):
-        result: Item
-        versions: Versions
 
-else:
+class Page[Item](_PageFields[Item]):
+    """The result of ``page``. It unpacks as its entries and ``cursor``.
 
-    class Committed(NamedTuple):
-        """The result of ``transact`` with ``with_versions``: that of the function, and the versions of its writes."""
+    ``cursor`` selects the next page, and ``previous`` the one before. They are URL-safe, and ``None`` at the ends.
+    """
 
-        result: Any
-        versions: Versions
-
-    class _PageFields(NamedTuple):
-        entries: list
-        cursor: Optional[str]
-
-    class Page(_PageFields):
-        """The result of ``page``. It unpacks as its entries and ``cursor``.
-
-        ``cursor`` selects the next page, and ``previous`` the one before. They are URL-safe, and ``None`` at the ends.
-        """
-
-        previous = None
+    previous: str | None = None
 
 
 class CounterEntry(NamedTuple):
@@ -201,7 +185,7 @@ class CounterEntry(NamedTuple):
 
     value: int
     version: Version
-    expires_at: Optional[float]
+    expires_at: float | None
     """When the counter expires, in Unix seconds of cluster time."""
 
 
@@ -227,7 +211,7 @@ class Deletion(NamedTuple):
         return self.deleted
 
 
-Written = Union[Version, Deletion]
+Written = Version | Deletion
 """The result of one write in a batch: a ``Version`` for a ``Put``, a ``Deletion`` for a ``Delete``."""
 
 
@@ -237,23 +221,23 @@ class NoriError(Exception):
     code: str
     """A stable error code such as ``VERSION_MISMATCH``, the same in all SDKs."""
     message: str
-    key: Optional[bytes] = None
+    key: bytes | None = None
     """The key of a failed condition or increment."""
-    current: Optional[Version]
+    current: Version | None
     """The key's current version if a condition failed. ``None`` if the key does not exist."""
-    retry_after: Optional[float]
+    retry_after: float | None
     """The retry delay in seconds that the node requested. For ``OUT_OF_RANGE``: the time until ``expires_at``."""
-    expires_at: Optional[float] = None
+    expires_at: float | None = None
     """For ``OUT_OF_RANGE``: when the counter expires, in Unix seconds of cluster time."""
-    results: "Sequence[Union[Written, NoriError]]"
+    results: Sequence[Written | NoriError]
     """For a non-atomic batch: the result or error of each operation."""
-    last_key: Optional[bytes] = None
+    last_key: bytes | None = None
     """For a scan that has lost its snapshot: the last key that it delivered."""
     deleted: int = 0
     """For ``delete_prefix``: how many keys it had deleted. With ``OUTCOME_UNKNOWN``, this is a lower bound."""
 
     def __init__(
-        self, code: str, message: str, *, current: Optional[Version] = None, retry_after: Optional[float] = None
+        self, code: str, message: str, *, current: Version | None = None, retry_after: float | None = None
     ) -> None:
         super().__init__(code, message)
         self.code = code

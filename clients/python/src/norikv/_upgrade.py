@@ -7,7 +7,6 @@ import socket
 import threading
 from collections import deque
 from collections.abc import Callable
-from typing import Optional
 from urllib.parse import unquote
 
 import grpc
@@ -32,7 +31,7 @@ _READ_BYTES = 256 * 1024
 """More than a TLS record, so that no decrypted bytes stay behind where ``poll`` cannot see them."""
 _CODES = {str(code.value[0]): code for code in grpc.StatusCode}
 
-OnChecked = Callable[[Stream, Optional[bool], float], None]
+OnChecked = Callable[[Stream, bool | None, float], None]
 
 
 class Upgrade(threading.Thread):
@@ -78,7 +77,7 @@ class Upgrade(threading.Thread):
         self._wanted_checks: deque[OnChecked] = deque()
         self._checks: list[OnChecked] = []
         """They wait for the ping in flight."""
-        self._pinged_at: Optional[float] = None
+        self._pinged_at: float | None = None
         self._sent_at = 0.0
         self._has_work = False
         """The stream was woken, and ``take`` has not run dry since."""
@@ -107,7 +106,7 @@ class Upgrade(threading.Thread):
         self._check(dispatcher.probed)
         return True
 
-    def outlast_grpc(self) -> Optional[Ending]:
+    def outlast_grpc(self) -> Ending | None:
         """Call when the gRPC stream has ended. If the stream has moved, waits for its end and returns the reason."""
         with self._lock:
             if not self.has_moved:
@@ -162,7 +161,7 @@ class Upgrade(threading.Thread):
                     self._serve(deadline)
                 finally:
                     hang_up(self._socket)
-            except (OSError, WireError):
+            except OSError, WireError:
                 if self._is_open:
                     raise
             if self._is_open:

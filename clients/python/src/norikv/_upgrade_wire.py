@@ -2,7 +2,6 @@
 
 import struct
 from collections.abc import Iterable, Iterator
-from typing import Union
 
 FRAME, PING, PONG, CREDIT, END = 0, 2, 3, 4, 128
 PIPELINE = "/norikv.v1.Kv/Pipeline"
@@ -56,7 +55,7 @@ class Wire:
         del self.unsent[:count]
         self._credit_bytes -= count
 
-    def read(self, chunk: Union[bytes, memoryview]) -> Iterator[tuple[int, bytes]]:
+    def read(self, chunk: bytes | memoryview) -> Iterator[tuple[int, bytes]]:
         """Yields the type and body of each message that the chunk completes. Credit is applied instead."""
         received = self._received
         received += chunk

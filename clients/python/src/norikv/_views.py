@@ -1,7 +1,7 @@
 """The requests that snapshots and callback transactions share. clients/views.md has the protocol."""
 
 from collections.abc import Callable, Iterable
-from typing import Any, Optional, Protocol
+from typing import Any, Protocol
 
 from ._errors import InvalidArgumentError, error
 from ._messages import TxnResponse
@@ -15,9 +15,9 @@ from ._types import Entry, Seconds, Version
 class View(Protocol):
     """The source of the reads of a snapshot or a transaction."""
 
-    def get(self, keys: list[bytes], timeout: Optional[Seconds]) -> Plan[list[Optional[Entry]]]: ...
+    def get(self, keys: list[bytes], timeout: Seconds | None) -> Plan[list[Entry | None]]: ...
 
-    def pages(self, request: Any, limit: Optional[int], timeout: Optional[Seconds]) -> Pages: ...
+    def pages(self, request: Any, limit: int | None, timeout: Seconds | None) -> Pages: ...
 
 
 class ViewTxn(Txn):
@@ -40,9 +40,9 @@ def opened_view(response: Any) -> bytes:
     return bytes(response.view)
 
 
-def read_in_parts(keys: list[bytes], read: Callable[[list[bytes]], Plan[Any]]) -> Plan[list[Optional[Entry]]]:
+def read_in_parts(keys: list[bytes], read: Callable[[list[bytes]], Plan[Any]]) -> Plan[list[Entry | None]]:
     """Reads any number of keys. Halves its requests while a node refuses them, because the values may be too large."""
-    found: list[Optional[Entry]] = []
+    found: list[Entry | None] = []
     size = TXN_OPERATIONS_MAX
     while part := keys[len(found) : len(found) + size]:
         try:

@@ -7,7 +7,7 @@ import math
 import weakref
 from collections import deque
 from collections.abc import Callable, Coroutine, Generator
-from typing import Any, Optional, TypeVar
+from typing import Any
 
 from ._arguments import to_seconds
 from ._clock import call_later, monotonic
@@ -15,10 +15,8 @@ from ._process import Signal
 from ._scheduler import Notifier
 from ._types import Seconds
 
-Resource = TypeVar("Resource", bound=contextlib.AbstractAsyncContextManager[Any])
 
-
-def deadline_after(timeout: Optional[Seconds]) -> float:
+def deadline_after(timeout: Seconds | None) -> float:
     return math.inf if timeout is None else monotonic() + to_seconds("timeout", timeout)
 
 
@@ -37,7 +35,7 @@ def wait(notifier: Notifier, condition: Callable[[], bool], deadline: float = ma
         notifier.listeners.discard(signal.set)
 
 
-def _resolve(future: "asyncio.Future[None]") -> None:
+def _resolve(future: asyncio.Future[None]) -> None:
     if not future.done():
         future.set_result(None)
 
@@ -49,7 +47,7 @@ class _Waker:
         self._futures: deque[asyncio.Future[None]] = deque()
         self._is_scheduled = False
 
-    def wake(self, future: "asyncio.Future[None]") -> None:
+    def wake(self, future: asyncio.Future[None]) -> None:
         self._futures.append(future)
         if not self._is_scheduled:
             self._is_scheduled = True
@@ -67,7 +65,7 @@ class _Waker:
             _resolve(self._futures.popleft())
 
 
-_WAKERS: "weakref.WeakValueDictionary[asyncio.AbstractEventLoop, _Waker]" = weakref.WeakValueDictionary()
+_WAKERS: weakref.WeakValueDictionary[asyncio.AbstractEventLoop, _Waker] = weakref.WeakValueDictionary()
 """A waker lasts while a task waits, so that it keeps no loop alive."""
 
 
@@ -101,7 +99,7 @@ async def sleep_async(seconds: float) -> None:
     await (wait_async(Notifier(), lambda: False, monotonic() + seconds) if seconds else asyncio.sleep(0))
 
 
-class Acquiring(Coroutine[Any, Any, Resource]):
+class Acquiring[Resource: contextlib.AbstractAsyncContextManager[Any]](Coroutine[Any, Any, Resource]):
     """A coroutine that acquires a lock or a snapshot, and also works with ``async with``."""
 
     def __init__(self, acquire: Coroutine[Any, Any, Resource]) -> None:

@@ -2,7 +2,7 @@
 
 import math
 import sys
-from typing import Any, Optional
+from typing import Any
 
 from ._changes import WatchBatch
 from ._core import Core
@@ -17,9 +17,9 @@ from ._waiting import deadline_after, wait, wait_async
 class _Consumer:
     """Owns a feed. The scheduler refers only to the feed, so a dropped watch is collected, and then closes it."""
 
-    _feed: Optional[Feed] = None
+    _feed: Feed | None = None
 
-    def __init__(self, client: Core, request: Any, timeout: Optional[Seconds]) -> None:
+    def __init__(self, client: Core, request: Any, timeout: Seconds | None) -> None:
         self._client = client
         self._engine = engine = client._ready_engine()
         self._feed = Feed(engine.scheduler, engine.watch_streams, request, client._scope(timeout).timeout)
@@ -45,7 +45,7 @@ class _Consumer:
 class Watch(_Consumer):
     """An iterator over the batches of a watch. Entering ``with`` waits until the watch has started."""
 
-    def __iter__(self) -> "Watch":
+    def __iter__(self) -> Watch:
         return self
 
     def __next__(self) -> WatchBatch:
@@ -54,11 +54,11 @@ class Watch(_Consumer):
         return batch
 
     @explained
-    def poll(self, timeout: Seconds) -> Optional[WatchBatch]:
+    def poll(self, timeout: Seconds) -> WatchBatch | None:
         """Returns the next batch, or ``None`` if there is none within ``timeout`` or the watch is closed."""
         return self._next(deadline_after(timeout))
 
-    def _next(self, deadline: float) -> Optional[WatchBatch]:
+    def _next(self, deadline: float) -> WatchBatch | None:
         feed = self._started()
         while wait(feed, feed.is_ready, deadline):
             if (batch := feed.take()) is not None or feed.is_closed:
@@ -69,7 +69,7 @@ class Watch(_Consumer):
         """Ends the iteration, also in another thread."""
         self._close()
 
-    def __enter__(self) -> "Watch":
+    def __enter__(self) -> Watch:
         try:
             feed = self._started()
             wait(feed, feed.is_ready)
@@ -89,7 +89,7 @@ class AsyncWatch(_Consumer):
     Cancelling a task that waits for a batch loses none, and leaves the watch open.
     """
 
-    def __aiter__(self) -> "AsyncWatch":
+    def __aiter__(self) -> AsyncWatch:
         return self
 
     async def __anext__(self) -> WatchBatch:
@@ -98,11 +98,11 @@ class AsyncWatch(_Consumer):
         return batch
 
     @explained
-    async def poll(self, timeout: Seconds) -> Optional[WatchBatch]:
+    async def poll(self, timeout: Seconds) -> WatchBatch | None:
         """Returns the next batch, or ``None`` if there is none within ``timeout`` or the watch is closed."""
         return await self._next(deadline_after(timeout))
 
-    async def _next(self, deadline: float) -> Optional[WatchBatch]:
+    async def _next(self, deadline: float) -> WatchBatch | None:
         feed = self._started()
         while await wait_async(feed, feed.is_ready, deadline):
             if (batch := feed.take()) is not None or feed.is_closed:
@@ -113,7 +113,7 @@ class AsyncWatch(_Consumer):
         """Ends the iteration, also in another task."""
         self._close()
 
-    async def __aenter__(self) -> "AsyncWatch":
+    async def __aenter__(self) -> AsyncWatch:
         try:
             feed = self._started()
             await wait_async(feed, feed.is_ready)

@@ -4,7 +4,7 @@ import contextlib
 import random
 import threading
 from collections.abc import Callable
-from typing import Any, Optional
+from typing import Any
 
 import grpc
 from google.protobuf import any_pb2
@@ -44,7 +44,7 @@ class Preparation:
         self.waiters: list[Callable[[], None]] = []
         self.is_done = False
         self.metadata: tuple[tuple[str, str], ...] = ()
-        self.failure: Optional[NoriError] = None
+        self.failure: NoriError | None = None
         self.is_refused = False
         """Operations fail at once with ``failure`` too."""
 
@@ -62,10 +62,10 @@ class WatchStreams:
         self._transport = transport
         self._scheduler = scheduler
         self._process = process
-        self._preparation: Optional[Preparation] = None
+        self._preparation: Preparation | None = None
 
     @property
-    def cluster_id(self) -> Optional[str]:
+    def cluster_id(self) -> str | None:
         return self._dispatcher.nodes.cluster_id
 
     def timed_out(self, timeout: float, where: str) -> NoriError:
@@ -76,7 +76,7 @@ class WatchStreams:
         nodes = [node for node in self._dispatcher.nodes.all if node.stream is not None]
         return [node.address for node in sorted(nodes, key=lambda node: (node.health.rank, random.random()))]
 
-    def should_leave(self, link: "_Link") -> bool:
+    def should_leave(self, link: _Link) -> bool:
         """Whether the endpoint's stream has been replaced since, or its node is frozen while another is not."""
         node = link.node
         if link.is_outdated():
@@ -122,7 +122,7 @@ class WatchStreams:
         while preparation.waiters:
             preparation.waiters.pop()()
 
-    def open(self, address: str, request: bytes, preparation: Preparation, wake: Callable[[], None]) -> "WatchStream":
+    def open(self, address: str, request: bytes, preparation: Preparation, wake: Callable[[], None]) -> WatchStream:
         usable = [
             link for link in self.links if link.address == address and not (link.is_retired or link.is_outdated())
         ]
@@ -146,7 +146,7 @@ class WatchStreams:
 class _Link(Task):
     """One connection. It closes when it has had no stream for a while."""
 
-    def __init__(self, scheduler: Scheduler, links: "list[_Link]", node: Node, channel: Any, is_wide: bool) -> None:
+    def __init__(self, scheduler: Scheduler, links: list[_Link], node: Node, channel: Any, is_wide: bool) -> None:
         super().__init__(scheduler)
         self.node = node
         self.address = node.address
@@ -193,12 +193,12 @@ class WatchStream:
         self._call = call
         self._transport = transport
         self.wake = wake
-        self._response: Optional[bytes] = None
+        self._response: bytes | None = None
         self._is_reading = False
         link.streams.add(self)
         call.add_done_callback(lambda _: wake())
 
-    def read(self) -> Optional[bytes]:
+    def read(self) -> bytes | None:
         """Returns the next response if it has arrived, and otherwise requests it."""
         if (response := self._response) is not None:
             self._response, self._is_reading = None, False
@@ -218,7 +218,7 @@ class WatchStream:
         self._response = response
         self.wake()
 
-    def failure(self) -> Optional[NoriError]:
+    def failure(self) -> NoriError | None:
         """Returns why the stream has ended, if it has."""
         call, address = self._call, self.link.address
         if call is None:
@@ -246,7 +246,7 @@ class WatchStream:
                 link.wake()
 
 
-def _error_detail(call: Any) -> Optional[NoriError]:
+def _error_detail(call: Any) -> NoriError | None:
     for name, value in call.trailing_metadata() or ():
         if name == "grpc-status-details-bin":
             for detail in map(any_pb2.Any.FromString, RpcStatus.FromString(value).details):
@@ -268,7 +268,7 @@ def _receive(call: Any, deliver: Callable[[bytes], None]) -> None:
 
     try:
         _receive_in_channel_thread(call, deliver)
-    except (AttributeError, ImportError, TypeError):
+    except AttributeError, ImportError, TypeError:
         threading.Thread(target=block, name="norikv watch", daemon=True).start()
 
 

@@ -2,7 +2,7 @@
 
 import copy
 import re
-from typing import Any, Optional, Union, cast
+from typing import Any, cast
 
 from ._clock import wall_time
 from ._errors import NoriError, error
@@ -28,7 +28,7 @@ class WriteBuffer:
         self._is_written_since_check: dict[bytes, bool] = {}
         self.checks: list[Check] = []
         """The function's conditions on the stored state."""
-        self.rejection: Optional[NoriError] = None
+        self.rejection: NoriError | None = None
         """The first check or increment that has failed against the function's own writes, or the first lost update."""
         self._writes: dict[bytes, Write] = {}
         self.touched: list[bytes] = []
@@ -70,7 +70,7 @@ class WriteBuffer:
             message = f"Read key {quoted(write.key)} through tx. {what}, which would lose the first write"
             self.rejection = self.rejection or error("INVALID_ARGUMENT", message)
 
-    def _merge(self, first: Write, second: Write) -> Optional[Write]:
+    def _merge(self, first: Write, second: Write) -> Write | None:
         if not (isinstance(second, Increment) and isinstance(first, (Put, Delete))):
             return _merge(first, second)
         try:
@@ -82,9 +82,9 @@ class WriteBuffer:
         put.ttl_ms, put.keep_ttl = (first.ttl_ms, first.keep_ttl) if isinstance(first, Put) else (second.ttl_ms, False)
         return put
 
-    def get(self, keys: list[bytes], stored: dict[bytes, Optional[Entry]]) -> dict[bytes, Optional[Entry]]:
+    def get(self, keys: list[bytes], stored: dict[bytes, Entry | None]) -> dict[bytes, Entry | None]:
         """Returns the entries of those keys that were written. ``stored`` has what the run has read."""
-        found: dict[bytes, Optional[Entry]] = {}
+        found: dict[bytes, Entry | None] = {}
         for key in keys:
             write = self._writes.get(key)
             if isinstance(write, Put):
@@ -123,13 +123,13 @@ class Overlay:
         if not due:
             return
         self.writes = [write for write in self.writes if not is_covered(page.covered, write.key)]
-        entries: dict[bytes, Union[Entry, KeyEntry, None]] = {entry.key: entry for entry in page}
+        entries: dict[bytes, Entry | KeyEntry | None] = {entry.key: entry for entry in page}
         for write in due:
             entries[write.key] = self._entry_after(write, entries.get(write.key))
         page[:] = filter(None, (entries[key] for key in sorted(entries, reverse=self._request.reverse)))
         page.key_count = len(page)
 
-    def _entry_after(self, write: Write, stored: Union[Entry, KeyEntry, None]) -> Union[Entry, KeyEntry, None]:
+    def _entry_after(self, write: Write, stored: Entry | KeyEntry | None) -> Entry | KeyEntry | None:
         if isinstance(write, Delete) or (isinstance(write, Touch) and stored is None):
             return None
         if isinstance(write, Put) and write.keep_ttl:
@@ -158,7 +158,7 @@ def _incremented(key: bytes) -> NoriError:
     return error("INVALID_ARGUMENT", message)
 
 
-def _add_to(stored: Optional[bytes], increment: Increment, low: Optional[int], high: Optional[int]) -> bytes:
+def _add_to(stored: bytes | None, increment: Increment, low: int | None, high: int | None) -> bytes:
     """Returns the value after an increment, as a node computes it."""
     text, key = b"0" if stored is None else stored, quoted(increment.key)
     if not _COUNTER.fullmatch(text) or not -(2**63) <= int(text) < 2**63:
@@ -169,7 +169,7 @@ def _add_to(stored: Optional[bytes], increment: Increment, low: Optional[int], h
     raise error("OUT_OF_RANGE", f"The increment of key {key} would leave its bounds", key=increment.key)
 
 
-def _merge(first: Write, second: Write) -> Optional[Write]:
+def _merge(first: Write, second: Write) -> Write | None:
     """Returns one of the writes, modified to have the effect of both. Returns ``None`` if that is impossible."""
     if isinstance(second, Increment):
         return _add(first, second) if isinstance(first, Increment) else None
@@ -188,7 +188,7 @@ def _merge(first: Write, second: Write) -> Optional[Write]:
     return second
 
 
-def _add(first: Increment, second: Increment) -> Optional[Increment]:
+def _add(first: Increment, second: Increment) -> Increment | None:
     """The bounds of the first increment apply to a value that the second then moves."""
     low, high = (None if bound is None else bound + second.by for bound in (first.min, first.max))
     first.by += second.by

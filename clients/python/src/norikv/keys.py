@@ -5,8 +5,8 @@ import math
 import re
 import struct
 from collections.abc import Callable
-from datetime import datetime, timezone
-from typing import Any, NamedTuple, Optional, TypedDict, Union
+from datetime import UTC, datetime
+from typing import Any, NamedTuple, TypedDict
 from urllib.parse import unquote
 
 from ._arguments import OMITTED, to_bytes
@@ -30,8 +30,8 @@ class KeyRange(TypedDict, total=False):
     """Arguments that select keys: ``db.scan(**orders.range("ann"))``."""
 
     prefix: str
-    start: Optional[str]
-    end: Optional[str]
+    start: str | None
+    end: str | None
 
 
 def _is_text(value: object) -> bool:
@@ -92,7 +92,7 @@ DATE = KeyPart(
     "a datetime with a time zone",
     ".{24}",
     lambda value: isinstance(value, datetime) and value.utcoffset() is not None,
-    lambda value: value.astimezone(timezone.utc).isoformat(timespec="milliseconds")[:23] + "Z",
+    lambda value: value.astimezone(UTC).isoformat(timespec="milliseconds")[:23] + "Z",
     lambda encoded: datetime.fromisoformat(encoded[:-1] + "+00:00"),
 )
 """A ``datetime`` with a time zone, rounded down to milliseconds."""
@@ -111,7 +111,7 @@ class KeyFormat:
     :class:`InvalidArgumentError`.
     """
 
-    def __init__(self, *layout: Union[str, KeyPart]) -> None:
+    def __init__(self, *layout: str | KeyPart) -> None:
         for each in layout:
             if not isinstance(each, KeyPart) and not (
                 isinstance(each, str) and re.fullmatch(r"[\w-]+", each, re.ASCII)
@@ -139,7 +139,7 @@ class KeyFormat:
             raise error("INVALID_ARGUMENT", "to and before are mutually exclusive")
         prefix = self._prefix(values)
 
-        def at(value: object, suffix: str = "") -> Optional[str]:
+        def at(value: object, suffix: str = "") -> str | None:
             return None if value is None else prefix + _encode(self._parts[len(values)], value) + suffix
 
         selected = KeyRange(prefix=prefix) if prefix else KeyRange()

@@ -13,7 +13,7 @@ const defaultPort = "7447"
 // parseEndpoints accepts host:port and host, optionally after https:// or http://, and comma-separated lists of them.
 // The scheme is empty if no endpoint has one.
 func parseEndpoints(endpoints []string) (addresses []string, scheme string, err error) {
-	for _, endpoint := range strings.Split(strings.Join(endpoints, ","), ",") {
+	for endpoint := range strings.SplitSeq(strings.Join(endpoints, ","), ",") {
 		text := strings.TrimSpace(endpoint)
 		if text == "" {
 			continue

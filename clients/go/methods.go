@@ -401,8 +401,7 @@ func rowsOf(operations []Operation) ([]row, error) {
 }
 
 func messageOf(err error) string {
-	var known *Error
-	if errors.As(err, &known) {
+	if known, ok := errors.AsType[*Error](err); ok {
 		return known.Message
 	}
 	return err.Error()

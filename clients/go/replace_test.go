@@ -5,8 +5,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"google.golang.org/protobuf/proto"
-
 	"github.com/norikv/norikv/clients/go/norikvpb"
 )
 
@@ -56,7 +54,7 @@ func TestOperationLeavesANodeThatReportsNoQuorum(t *testing.T) {
 	simulate(t, twoNodes, func(w *network) {
 		result := w.put(w.connect(), "key")
 		isolated, first := w.arrival()
-		isolated.respond(first, &norikvpb.ResultFrame{NoQuorum: proto.Bool(true)})
+		isolated.respond(first, &norikvpb.ResultFrame{NoQuorum: new(true)})
 		synctest.Wait()
 		began := time.Now()
 		n, retry := w.arrival()

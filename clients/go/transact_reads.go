@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"iter"
 	"slices"
+	"strings"
 
 	"github.com/norikv/norikv/clients/go/norikvpb"
 )
@@ -239,14 +240,15 @@ func namingConflict(err error, subject func() string) error {
 }
 
 func keysText(keys []string) string {
-	text := fmt.Sprintf("key %s", quoted(keys[0]))
+	var text strings.Builder
+	text.WriteString(fmt.Sprintf("key %s", quoted(keys[0])))
 	for _, key := range keys[1:min(len(keys), keysNamedMax)] {
-		text += fmt.Sprintf(" or %s", quoted(key))
+		text.WriteString(fmt.Sprintf(" or %s", quoted(key)))
 	}
 	if len(keys) > keysNamedMax {
-		text += " or another"
+		text.WriteString(" or another")
 	}
-	return text
+	return text.String()
 }
 
 func (r Range) text() string {

@@ -1,5 +1,5 @@
 // Decrypts NoriKV's files without NoriKV. It follows docs/formats/encrypted-file.md and backup-repository.md, and needs
-// only the standard library of Go 1.24 or later. KEY_FILE holds one key.
+// only Go's standard library. KEY_FILE holds one key.
 //
 //	go run decrypt.go KEY_FILE FILE                  prints the content of a table, a log segment or another file
 //	go run decrypt.go KEY_FILE REPOSITORY BACKUP_ID  authenticates a backup, and prints its users, snapshots and logs

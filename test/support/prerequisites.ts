@@ -27,7 +27,7 @@ export function skipping(isSkipped: boolean, remedy: string): boolean {
 
 /**
  * For `test.skipIf`: whether to skip tests for want of a prerequisite. Always false in CI.
- * @param remedy how to get the prerequisite, such as `install Go 1.24 or later`
+ * @param remedy how to get the prerequisite, such as `install Go 1.27 or later`
  */
 export function lacking(isPresent: boolean, remedy: string): boolean {
   return skipping(!isPresent && !IS_CI, remedy);

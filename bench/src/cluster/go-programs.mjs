@@ -13,7 +13,7 @@ const build = async (name, source, module = '../go') => {
     // Without paths and commit IDs in the binary, all checkouts share the cached packages.
     await run('go', ['build', '-trimpath', '-buildvcs=false', '-o', binary, source], { cwd });
   } catch (error) {
-    throw error.code === 'ENOENT' ? new Error('Go 1.26 or later is not installed') : error;
+    throw error.code === 'ENOENT' ? new Error('Go 1.27 or later is not installed') : error;
   }
   return binary;
 };

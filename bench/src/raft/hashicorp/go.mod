@@ -1,6 +1,6 @@
 module github.com/norikv/norikv/bench/hashicorp
 
-go 1.26.0
+go 1.27.0
 
 // raft-boltdb imports go-metrics/compat, which is gone from the v0.7.0 that raft asks for.
 replace github.com/hashicorp/go-metrics => github.com/hashicorp/go-metrics v0.6.1

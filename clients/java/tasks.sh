@@ -12,6 +12,8 @@ cd "$(dirname "$0")"
 unset NORIKV_CERTS_DIR NORIKV_TOKEN NORIKV_TOKEN_FILE
 # These JVMs run for seconds, so the optimizing JIT would cost more than it saves.
 quick='-XX:TieredStopAtLevel=1 -XX:+UseSerialGC'
+# gRPC loads Netty's native libraries.
+options="$quick --enable-native-access=ALL-UNNAMED"
 
 # Whether target/$1 is newer than all inputs of the client, and its libraries are still in Maven's cache.
 is_current() {
@@ -25,8 +27,7 @@ compile_client() {
   rm -rf target/classes target/compiled target/linted
   mkdir -p target
   touch target/started
-  MAVEN_OPTS="$quick" mvn -B -q "$@" compile dependency:build-classpath -Dmdep.outputFile=target/classpath \
-    dependency:copy -Dartifact=com.google.protobuf:protobuf-java:4.36.2 -Dmdep.stripVersion -DoutputDirectory=target
+  MAVEN_OPTS="$quick" mvn -B -q "$@" compile dependency:build-classpath -Dmdep.outputFile=target/classpath
   mv target/started target/compiled
 }
 
@@ -45,7 +46,7 @@ build() {
   compile_into driver test/ConformanceDriver.java test/CoordinationRequests.java test/ViewSteps.java \
     test/KeyFormatRequests.java
   classes="clients/java/target/driver:clients/java/target/classes:$(cat target/classpath)"
-  echo "$quick -cp \"$classes\" ConformanceDriver" >target/driver.args
+  echo "$options -cp \"$classes\" ConformanceDriver" >target/driver.args
 }
 
 # Runs the class $1 with the other arguments.
@@ -54,14 +55,14 @@ run_tests() {
   compile_into "test-$1" test/*.java
   printf '127.0.0.1 localhost headless_service.test\n127.0.0.2 headless_service.test\n' >"target/test-$1/hosts"
   # shellcheck disable=SC2086 # several options
-  java $quick -Djdk.net.hosts.file="target/test-$1/hosts" -Dprotobuf4=target/protobuf-java.jar \
+  java $options -Djdk.net.hosts.file="target/test-$1/hosts" \
     -cp "target/test-$1:target/classes:$(cat target/classpath)" "$@"
 }
 
 run_program() {
   is_current compiled || compile_client >&2
   # shellcheck disable=SC2086 # several options
-  java $quick -cp "target/classes:$(cat target/classpath)" "$1"
+  java $options -cp "target/classes:$(cat target/classpath)" "$1"
 }
 
 lint() {

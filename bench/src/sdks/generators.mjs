@@ -34,7 +34,8 @@ export const startJava = async (endpoints, plan) => {
   await prepare('java');
   const target = join(ROOT, 'clients/java/target');
   const classPath = [join(target, 'classes'), readFileSync(join(target, 'classpath'), 'utf8').trim()].join(delimiter);
-  const command = ['java', '-cp', classPath, 'bench/src/sdks/Load.java', ...argumentsOf(endpoints, plan)];
+  const options = ['--enable-native-access=ALL-UNNAMED', '-cp', classPath];
+  const command = ['java', ...options, 'bench/src/sdks/Load.java', ...argumentsOf(endpoints, plan)];
   return startGenerator('the Java generator', command);
 };
 

@@ -31,12 +31,11 @@ final class ClassPathTest {
     }
   }
 
-  static void worksWithProtobuf4AndWithoutServiceFilesOrOpenTelemetry(ScriptedNode node) throws Exception {
+  static void worksWithoutServiceFilesOrOpenTelemetry(ScriptedNode node) throws Exception {
     var urls = new ArrayList<URL>();
     for (String entry : System.getProperty("java.class.path").split(File.pathSeparator)) {
-      String name = Path.of(entry).getFileName().toString();
-      if (name.startsWith("opentelemetry-")) continue;
-      urls.add(Path.of(name.startsWith("protobuf-java-") ? System.getProperty("protobuf4") : entry).toUri().toURL());
+      Path path = Path.of(entry);
+      if (!path.getFileName().toString().startsWith("opentelemetry-")) urls.add(path.toUri().toURL());
     }
     // It stays open, because the client's thread outlives the test.
     var loader = new URLClassLoader(urls.toArray(URL[]::new), ClassLoader.getPlatformClassLoader()) {
@@ -45,7 +44,6 @@ final class ClassPathTest {
         return name.startsWith("META-INF/services/") ? Collections.emptyEnumeration() : super.findResources(name);
       }
     };
-    check(loader.getResource("com/google/protobuf/RuntimeVersion.class") != null, "this is protobuf 4");
     node.onRow = ScriptedNode.Row::succeed;
     Thread.currentThread().setContextClassLoader(loader);
     Class<?> application = loader.loadClass(Application.class.getName());

@@ -11,10 +11,11 @@ import io.grpc.netty.shaded.io.netty.channel.ChannelHandlerContext;
 import io.grpc.netty.shaded.io.netty.channel.ChannelInitializer;
 import io.grpc.netty.shaded.io.netty.channel.ChannelOption;
 import io.grpc.netty.shaded.io.netty.channel.EventLoopGroup;
+import io.grpc.netty.shaded.io.netty.channel.MultiThreadIoEventLoopGroup;
 import io.grpc.netty.shaded.io.netty.channel.epoll.Epoll;
-import io.grpc.netty.shaded.io.netty.channel.epoll.EpollEventLoopGroup;
+import io.grpc.netty.shaded.io.netty.channel.epoll.EpollIoHandler;
 import io.grpc.netty.shaded.io.netty.channel.epoll.EpollSocketChannel;
-import io.grpc.netty.shaded.io.netty.channel.nio.NioEventLoopGroup;
+import io.grpc.netty.shaded.io.netty.channel.nio.NioIoHandler;
 import io.grpc.netty.shaded.io.netty.channel.socket.nio.NioSocketChannel;
 import io.grpc.netty.shaded.io.netty.util.concurrent.DefaultThreadFactory;
 import java.net.InetSocketAddress;
@@ -43,11 +44,11 @@ final class EventLoop implements Executor, Timer {
     this.keepaliveTimeoutMs = keepaliveTimeoutMs;
   }
 
-  /** Chooses the transport as gRPC does. The classes' replacements are missing from older versions of gRPC. */
-  @SuppressWarnings("deprecation")
+  /** Chooses the transport as gRPC does. */
   private static EventLoopGroup newThread() {
     var daemons = new DefaultThreadFactory("norikv-client", true);
-    return Epoll.isAvailable() ? new EpollEventLoopGroup(1, daemons) : new NioEventLoopGroup(1, daemons);
+    var transport = Epoll.isAvailable() ? EpollIoHandler.newFactory() : NioIoHandler.newFactory();
+    return new MultiThreadIoEventLoopGroup(1, daemons, transport);
   }
 
   /**

@@ -1,4 +1,4 @@
-# The job `test` provides the machine that .ci/run expects: Debian with micromamba, as root. That script does the rest.
+# The job `test` provides the machine that .ci/run expects: Debian with micromamba and the SDKs' toolchains, as root.
 name: CI
 
 on:
@@ -33,7 +33,7 @@ jobs:
     timeout-minutes: 180
     container:
       # This image has git, without which the checkout would have no history.
-      image: buildpack-deps:bookworm
+      image: python:3.15-bookworm
       # Tests mount small file systems, create namespaces, listen on ::1, and wait until orphans have been reaped.
       options: --privileged --init --sysctl net.ipv6.conf.all.disable_ipv6=0
     steps:
@@ -44,6 +44,17 @@ jobs:
           persist-credentials: false
       - name: Let root use the clone, which belongs to the runner's user
         run: git config --system --add safe.directory '*'
+      - uses: actions/setup-go@v6
+        with:
+          go-version: "1.27"
+          cache: false
+      - uses: actions/setup-java@v5
+        with:
+          distribution: temurin
+          java-version: "25"
+      - uses: stCarolas/setup-maven@v5
+        with:
+          maven-version: 3.10.3
       - uses: mamba-org/setup-micromamba@v2
         with:
           init-shell: none

@@ -45,20 +45,19 @@ export const TOOLCHAINS = {
     `install Go ${GO_MIN} or later`,
     () => hasVersion('go version', 'version go', GO_MIN) && outputOf('gofmt') !== undefined,
   ),
-  // The client itself runs on Python 3.9, but its pinned development tools do not. tasks.sh uses `pip --python`.
   python: toolchain(
-    'install Python 3.10 or later with pip 22.3 or later',
+    'install Python 3.15 or later with pip',
     () =>
-      hasVersion('python3 --version', 'Python ', '3.10') &&
-      hasVersion('python3 -m pip --version', 'pip ', '22.3') &&
+      hasVersion('python3 --version', 'Python ', '3.15') &&
+      outputOf('python3 -m pip --version') !== undefined &&
       outputOf('python3 -m venv --help') !== undefined,
   ),
   java: toolchain(
-    'install JDK 17 or later and Maven 3.8 or later',
+    'install JDK 25 or later and Maven 3.10 or later',
     () =>
-      hasVersion('javac -version', 'javac ', '17') &&
-      hasVersion('java -version', 'version "', '17') &&
-      hasVersion('mvn -B --version', 'Apache Maven ', '3.8'),
+      hasVersion('javac -version', 'javac ', '25') &&
+      hasVersion('java -version', 'version "', '25') &&
+      hasVersion('mvn -B --version', 'Apache Maven ', '3.10'),
   ),
   shell: toolchain('install ShellCheck', () => outputOf('shellcheck --version') !== undefined),
 };

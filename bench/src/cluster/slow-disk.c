@@ -36,7 +36,7 @@ static int is_table(int fd) {
 
 #define DELAY(name, Target, Count, Offset, delay_us)                \
   ssize_t name(int fd, Target target, Count count, Offset offset) { \
-    static __thread __typeof__(name) *next;                         \
+    static thread_local typeof(name) *next;                         \
     if (next == NULL) next = dlsym(RTLD_NEXT, #name);               \
     wait_for_disk(delay_us);                                        \
     return next(fd, target, count, offset);                         \

@@ -13,7 +13,7 @@ const compile = () => {
   if (process.platform !== 'linux') throw new Error('delaying the disk with LD_PRELOAD needs Linux');
   const library = `${temporaryPath('slow-disk')}.so`;
   try {
-    execFileSync('cc', ['-O2', '-shared', '-fPIC', '-o', library, SOURCE, '-ldl'], { stdio: 'pipe' });
+    execFileSync('cc', ['-std=gnu23', '-O2', '-shared', '-fPIC', '-o', library, SOURCE, '-ldl'], { stdio: 'pipe' });
   } catch (error) {
     throw error.code === 'ENOENT' ? new Error('delaying the disk needs a C compiler (cc)') : error;
   }

@@ -2,6 +2,7 @@ package norikv
 
 import (
 	"encoding/json"
+	"encoding/json/jsontext"
 	"errors"
 	"math"
 	"reflect"
@@ -71,6 +72,34 @@ func TestAValueThatJSONWouldLoseIsRefusedWithItsPath(t *testing.T) {
 	cycle := map[string]any{}
 	cycle["self"] = cycle
 	wantCode(t, PutJSON("k", cycle).err, ErrInvalidArgument)
+}
+
+// streamed has only the methods of encoding/json/v2, which encoding/json also calls.
+type streamed struct{ text string }
+
+func (s streamed) MarshalJSONTo(to *jsontext.Encoder) error {
+	return to.WriteToken(jsontext.String(s.text))
+}
+
+func (s *streamed) UnmarshalJSONFrom(from *jsontext.Decoder) error {
+	token, err := from.ReadToken()
+	s.text = token.String()
+	return err
+}
+
+type appended struct{ text string }
+
+func (a appended) AppendText(to []byte) ([]byte, error) { return append(to, a.text...), nil }
+
+func TestATypeWithStreamingMethodsCodesItself(t *testing.T) {
+	text, err := encodeJSON([]any{streamed{"a"}, appended{"b"}, struct{}{}})
+	if string(text) != `["a","b",{}]` {
+		t.Errorf("got %s, %v", text, err)
+	}
+	got := streamed{"old"}
+	if resetTarget(&got); got.text != "" {
+		t.Errorf("got %+v", got)
+	}
 }
 
 func TestARerunDecodesIntoWhatTheFirstRunFound(t *testing.T) {

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding"
 	"encoding/json"
+	jsonv2 "encoding/json/v2"
 	"errors"
 	"fmt"
 	"math"
@@ -173,7 +174,7 @@ func encodeJSON(value any) ([]byte, error) {
 	}
 	text, err := json.Marshal(value)
 	// These are the traces of a struct without exported fields, and of invalid UTF-8.
-	if err == nil && !bytes.Contains(text, []byte("{}")) && !bytes.Contains(text, []byte(`\ufffd`)) {
+	if err == nil && !bytes.Contains(text, []byte("{}")) && !bytes.Contains(text, []byte("\ufffd")) {
 		return text, nil
 	}
 	switch loss := findLoss(v, visits{}); {
@@ -300,6 +301,7 @@ func isComposite(t reflect.Type) bool {
 func decodesItself(t reflect.Type) bool {
 	t = reflect.PointerTo(t)
 	return t.Implements(reflect.TypeFor[json.Unmarshaler]()) ||
+		t.Implements(reflect.TypeFor[jsonv2.UnmarshalerFrom]()) ||
 		t.Implements(reflect.TypeFor[encoding.TextUnmarshaler]())
 }
 
@@ -309,5 +311,6 @@ func encodesItself(v reflect.Value) bool {
 	if v.CanAddr() && t.Kind() != reflect.Pointer && t.Kind() != reflect.Interface {
 		t = reflect.PointerTo(t)
 	}
-	return t.Implements(reflect.TypeFor[json.Marshaler]()) || t.Implements(reflect.TypeFor[encoding.TextMarshaler]())
+	return t.Implements(reflect.TypeFor[json.Marshaler]()) || t.Implements(reflect.TypeFor[jsonv2.MarshalerTo]()) ||
+		t.Implements(reflect.TypeFor[encoding.TextMarshaler]()) || t.Implements(reflect.TypeFor[encoding.TextAppender]())
 }

@@ -43,5 +43,3 @@ overrides:
   "@keyv/test-suite>sqlite3": "-"
   "@keyv/test-suite>@vitest/coverage-v8": "-"
   "@keyv/test-suite>vitest": "-"
-  # The version that OpenTelemetry's packages for Node 20 require.
-  "@opentelemetry/api": 1.9.1

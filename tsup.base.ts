@@ -1,4 +1,4 @@
-// The build of every package, for Node 20: ES modules, CommonJS copies and declarations in a flat dist/. Node always
+// The build of every package: ES modules, CommonJS copies and declarations in a flat dist/. Node always
 // loads the ES modules, also for `require`, so that no class exists twice in a process. CommonJS is for tools that
 // cannot load them, such as jest.
 import { writeFile } from 'node:fs/promises';
@@ -43,7 +43,7 @@ export const library = (
 ) => {
   const common: Options = {
     platform: 'node',
-    target: 'node20',
+    target: 'node26',
     // Published code keeps only the unguarded assertions.
     define: { 'globalThis.NORI_CHECKS': 'false' },
     noExternal: Object.keys(PATHS),

@@ -21,7 +21,7 @@ const lanes = Object.keys(LANES) as Lane[];
 
 /** With this variable set, each Node.js process parses all root certificates at start, which takes 0.13 s. */
 const WITHOUT_CERTIFICATES = { NODE_EXTRA_CA_CERTS: '' };
-/** From Node.js 22 on, this shortens the start of the programs that tests run by a fifth. */
+/** This shortens the start of the programs that tests run by a fifth. */
 const COMPILE_CACHE = { NODE_COMPILE_CACHE: local('./node_modules/.cache/node-compile') };
 
 type Kind = Pick<TestFile, 'lane' | 'sharesWorker' | 'downloads'>;
@@ -53,7 +53,7 @@ const project = (kind: Kind, files: readonly TestFile[]): TestProjectInlineConfi
     sequence: { groupOrder: lanes.indexOf(kind.lane) + 1 },
     env: { ...COMPILE_CACHE, ...(kind.downloads ? { npm_config_audit: 'false' } : WITHOUT_CERTIFICATES) },
     // Each step would otherwise transform the server's sources again.
-    experimental: { fsModuleCache: true },
+    fsModuleCache: true,
   },
 });
 

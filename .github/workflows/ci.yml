@@ -72,7 +72,6 @@ jobs:
       fail-fast: false
       matrix:
         os: [windows-latest, macos-latest]
-        node: ["20.19", "24"]
     runs-on: ${{ matrix.os }}
     timeout-minutes: 30
     steps:
@@ -81,7 +80,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-node@v5
         with:
-          node-version: ${{ matrix.node }}
+          node-version: "26"
           # The cache would need pnpm, which the build installs later.
           package-manager-cache: false
       - run: node test/platforms/run.mjs

@@ -31,8 +31,7 @@ jobs:
           fi
       - uses: actions/setup-node@v5
         with:
-          # Trusted publishing needs npm 11.5.1 or later, which early versions of Node.js 24 lack.
-          node-version: "24"
+          node-version: "26"
           check-latest: true
           # The cache would need pnpm, which the build installs later.
           package-manager-cache: false

@@ -95,7 +95,7 @@ export async function bundleRuntime(entries, { outdir = dist, hasChecks = false 
       outdir,
       format: 'esm',
       platform: 'node',
-      target: 'node20',
+      target: 'node26',
       bundle: true,
       splitting: true,
       treeShaking: true,

@@ -28,7 +28,7 @@ export async function writeCommonJs(dist, entries, { sourcemap }) {
       outfile: join(dist, file.replace(/js$/, 'cjs')),
       format: 'cjs',
       platform: 'node',
-      target: 'node20',
+      target: 'node26',
       sourcemap,
       bundle: true,
       // Only the ES modules of the inlined packages allow tree shaking.

@@ -22,7 +22,7 @@ export const writeNotices = (dist) =>
   writeFileSync(join(dist, 'THIRD-PARTY-NOTICES.txt'), readFileSync(local('THIRD-PARTY-NOTICES.txt')));
 
 /**
- * Loads node:http as `require` would. An `import` reads all its exports, and from Node.js 22 on, `WebSocket` loads the
+ * Loads node:http as `require` would. An `import` reads all its exports, and `WebSocket` loads the
  * whole implementation of `fetch`.
  * @type {import('esbuild').Plugin}
  */

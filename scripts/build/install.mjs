@@ -14,8 +14,7 @@ const fail = (message) => {
   process.exit(1);
 };
 
-const [major, minor] = process.versions.node.split('.').map(Number);
-if (major < 20 || (major === 20 && minor < 19)) fail(`Node 20.19 or newer is required; found ${process.version}.`);
+if (Number.parseInt(process.versions.node, 10) < 26) fail(`Node 26 or newer is required; found ${process.version}.`);
 
 process.chdir(fileURLToPath(new URL('../..', import.meta.url)));
 // A clone that has the development tools keeps them up to date.

@@ -22,12 +22,12 @@ export async function buildPrograms(outdir, { hasChecks = false } = {}) {
       outExtension: { '.js': '.cjs' },
       format: 'cjs',
       platform: 'node',
-      target: 'node20',
+      target: 'node26',
       bundle: true,
       external: Object.keys(dependencies).filter(
         (name) => !/^(nori|commander$)/.test(name) && !BUILT_IN.includes(name),
       ),
-      // Without a compile cache, as in Node.js 20 and in a test, each start parses every byte.
+      // Without a compile cache, as in a test, each start parses every byte.
       minify: true,
       lineLimit: 200,
       // Only the ES modules of the dependencies allow tree shaking.

@@ -38,8 +38,6 @@ const UNIT = tests('unit', 'unit', 'per-core');
 const INTEGRATION = tests('integration', 'integration', 'per-core');
 const SIMULATIONS = tests('simulations', 'integration', 'background');
 const SDKS = tests('sdks', 'sdks', 'alone');
-const OLDEST_NODE = step('oldest-node', 'tests', 'sh scripts/test/oldest-node.sh');
-const NEWEST_NODE = step('newest-node', 'tests', 'sh scripts/test/newest-node.sh');
 
 /** @type {(tiers: string) => Step[]} */
 const clusters = (tiers) => [tests('alone', tiers), tests('side-by-side', tiers)];
@@ -75,8 +73,6 @@ export const SUITES = {
       INTEGRATION,
       ...clusters('e2e'),
       { ...SDKS, after: LANGUAGES.name },
-      OLDEST_NODE,
-      NEWEST_NODE,
     ],
   },
   release: {
@@ -90,8 +86,6 @@ export const SUITES = {
       background(LANGUAGES),
       UNIT,
       INTEGRATION,
-      OLDEST_NODE,
-      NEWEST_NODE,
       { ...tests('per-core', 'release'), after: LANGUAGES.name },
       background(tests('background', 'integration,release')),
       ...clusters('e2e,sdks,release'),
@@ -102,13 +96,7 @@ export const SUITES = {
   },
   soak: {
     env: { NORI_LONG: '1', NORI_SOAK: '1' },
-    steps: [
-      BUILD,
-      tests('per-core', 'soak'),
-      OLDEST_NODE,
-      background(tests('background', 'soak')),
-      ...clusters('soak'),
-    ],
+    steps: [BUILD, tests('per-core', 'soak'), background(tests('background', 'soak')), ...clusters('soak')],
   },
 };
 

@@ -107,7 +107,7 @@ const open = async (client: TestedClient): Promise<Session> => {
 
 /** Waits for a round in which nothing is forwarded. Until then, leaders may move and the client may be connecting. */
 const awaitDirectRound = async (db: Session): Promise<void> => {
-  for (const deadline = Date.now() + PATIENCE.timeout; ; ) {
+  for (const deadline = Date.now() + PATIENCE.timeout; ;) {
     const before = await forwarded();
     await round(db);
     if ((await forwarded()) === before) return;

@@ -33,14 +33,7 @@ const saveBlock = async (name: string, code: string): Promise<string> => {
   return file;
 };
 
-const { NORI_NEWEST_NODE = '' } = process.env;
-const newestNode = join(NORI_NEWEST_NODE, 'node');
 const otherRuntimes = () => [
-  [
-    'Node.js 26',
-    [newestNode],
-    lacking(NORI_NEWEST_NODE !== '' && runs(newestNode, '--version'), 'set NORI_NEWEST_NODE to the folder of Node 26'),
-  ],
   ['Bun', ['bun'], lacking(runs('bun', '--version'), 'install Bun 1.5 or later')],
   ['Deno', ['deno', 'run', '--allow-all', '--no-lock'], lacking(runs('deno', '--version'), 'install Deno')],
 ];

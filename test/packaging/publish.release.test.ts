@@ -92,7 +92,7 @@ const runExample = async (folder: string, dir: string): Promise<string> => {
     stdin: { contents, loader: 'ts' },
     outfile: join(dir, 'main.mjs'),
     format: 'esm',
-    target: 'node20',
+    target: 'node26',
   });
   const child = spawn(process.execPath, ['main.mjs'], {
     cwd: dir,

@@ -21,7 +21,6 @@ import { lacking, runs } from '../support/prerequisites.js';
 import { root } from '../support/workspace.js';
 
 const run = promisify(execFile);
-const newestNode = join(process.env.NORI_NEWEST_NODE ?? root, 'node');
 const PROGRAM = `import { Lsm } from 'nori-lsm';
   const [dir, step, executor] = process.argv.slice(2);
   Lsm.open({ dir, compression: ['lz4', 'deflate'], executor }).then(async (db) => {
@@ -45,12 +44,12 @@ const FUSE = 'NODE_SEA_FUSE_fce680ab2cc467b6e072b8b5df1996b2';
  */
 const withFuse = (out) => {
   const executable = join(out, 'bin/node');
-  cpSync(newestNode, executable, { dereference: true });
+  cpSync(process.execPath, executable, { dereference: true });
   if (readFileSync(executable).includes(FUSE)) return executable;
   appendFileSync(executable, `${FUSE}:0`);
   mkdirSync(join(out, 'lib'));
-  for (const name of readdirSync(join(newestNode, '../../lib'))) {
-    const [from, to] = [join(newestNode, '../../lib', name), join(out, 'lib', name)];
+  for (const name of readdirSync(join(process.execPath, '../../lib'))) {
+    const [from, to] = [join(process.execPath, '../../lib', name), join(out, 'lib', name)];
     if (name.startsWith('libnode.so.')) {
       const library = readFileSync(from);
       library.write(`${FUSE}:1`, library.indexOf(`${FUSE}:0`));
@@ -83,13 +82,12 @@ const BUNDLERS = {
       join(app, 'sea.json'),
       JSON.stringify({ main, output, executable, disableExperimentalSEAWarning: true }),
     );
-    await run(newestNode, ['--build-sea', 'sea.json'], { cwd: app });
+    await run(process.execPath, ['--build-sea', 'sea.json'], { cwd: app });
     return [output];
   },
 };
 const LACKING = {
   Bun: lacking(runs('bun', '--version'), 'install Bun 1.5 or later'),
-  "Node's single executable": lacking(runs(newestNode, '--version'), 'set NORI_NEWEST_NODE to the folder of Node 26'),
 };
 
 for (const [name, bundle] of Object.entries(BUNDLERS)) {

@@ -83,8 +83,10 @@ test.each([
   expect(classified({ [FILE]: IMPORTS, [HELPER]: code }).sharesWorker).toBe(false),
 );
 
-test('fast-check uses the seed of the other randomized tests', () => {
-  expect(fc.sample(fc.integer(), 5)).toEqual(fc.sample(fc.integer(), { numRuns: 5, seed: seedFromEnv() }));
+test('fast-check uses the seed of the other randomized tests', async () => {
+  expect(await fc.sample(fc.integer(), { numRuns: 5 })).toEqual(
+    await fc.sample(fc.integer(), { numRuns: 5, seed: seedFromEnv() }),
+  );
 });
 
 test('byte arrays are equal only with the same class and bytes', () => {

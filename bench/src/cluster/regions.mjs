@@ -15,7 +15,7 @@ const LOCAL_MS = 2;
 /** @type {(db: NoriClient, durationMs: number) => Promise<number>} */
 const medianMs = async (db, durationMs) => {
   const times = [];
-  for (const endMs = performance.now() + durationMs; performance.now() < endMs; ) {
+  for (const endMs = performance.now() + durationMs; performance.now() < endMs;) {
     const startMs = performance.now();
     await db.getMany(KEYS, { consistency: 'stale_ok' });
     times.push(performance.now() - startMs);

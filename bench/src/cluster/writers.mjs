@@ -41,7 +41,7 @@ export class Writers {
 
   /** @param {() => Promise<void>} put A failed one is repeated even after the stop, so that every gap ends. */
   async #repeat(put) {
-    for (let failures = 0; !this.#isStopped || failures === 1; ) {
+    for (let failures = 0; !this.#isStopped || failures === 1;) {
       try {
         await put();
         failures = 0;

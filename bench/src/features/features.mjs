@@ -48,7 +48,7 @@ const restScan =
   (query, count) =>
   async (call, { keys }) => {
     let found = 0;
-    for (let path = `/kv/?prefix=${PREFIX}&limit=${PAGE}${query}`; path !== undefined; ) {
+    for (let path = `/kv/?prefix=${PREFIX}&limit=${PAGE}${query}`; path !== undefined;) {
       const response = await call('GET', path);
       found += count(await text(response));
       path = /<(.*)>/.exec(response.headers.link ?? '')?.[1];
@@ -108,7 +108,7 @@ export const FEATURES = {
     async sdk(call, { keys }) {
       const name = crypto.randomUUID();
       await call({ op: 'watchOpen', name, prefixes: [prefix], initial: true });
-      for (let left = keys.length; left > 0; ) left -= (await call({ op: 'watchNext', name })).changes.length;
+      for (let left = keys.length; left > 0;) left -= (await call({ op: 'watchNext', name })).changes.length;
       await call({ op: 'watchClose', name });
     },
     async rest(call, { keys }) {

@@ -87,7 +87,7 @@ const load = async ({ callers, durationMs = Number.POSITIVE_INFINITY, commands =
   const startMs = performance.now();
   let left = commands;
   const caller = async () => {
-    for (let calledMs = performance.now(); calledMs - startMs < durationMs && left-- > 0; ) {
+    for (let calledMs = performance.now(); calledMs - startMs < durationMs && left-- > 0;) {
       await replica.propose(command);
       const nowMs = performance.now();
       latencies.push(nowMs - calledMs);

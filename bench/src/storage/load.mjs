@@ -42,7 +42,7 @@ const comeToRest = async (store, dir) => {
 const putUniformly = async (store, { puts, keySpace }, written) => {
   const keys = Array.from({ length: BATCH }, () => Buffer.allocUnsafeSlow(KEY_BYTES));
   const values = Array.from({ length: BATCH }, () => Buffer.allocUnsafeSlow(VALUE_BYTES));
-  for (let put = 0; put < puts; ) {
+  for (let put = 0; put < puts;) {
     const count = Math.min(BATCH, puts - put);
     for (let i = 0; i < count; i++) {
       const index = uniform(put, keySpace);

@@ -30,7 +30,7 @@ function codeOf(action: () => unknown): IoErrorCode | 'no error' {
 /** Bytes of many shapes: random, runs, text of few words, and mixtures. */
 function someBytes(rng: Rng, bytesMax: number): Uint8Array {
   const bytes = rng.bytes(rng.chance(0.1) ? rng.int(4) : rng.int(bytesMax));
-  for (let at = 0; at < bytes.length; ) {
+  for (let at = 0; at < bytes.length;) {
     const length = Math.min(bytes.length - at, rng.int(rng.chance(0.1) ? 2000 : 40));
     if (rng.chance(0.3)) bytes.fill(rng.int(256), at, at + length);
     else if (rng.chance(0.6) && at > 0) bytes.copyWithin(at, rng.int(at), at);

@@ -27,8 +27,8 @@ test('matches known test vectors', () => {
   expect(crc32c(Uint8Array.from({ length: 32 }, (_, index) => 31 - index))).toBe(0x113fdb5c);
 });
 
-test('matches the bitwise definition for any length, range and seed', () => {
-  fc.assert(
+test('matches the bitwise definition for any length, range and seed', async () => {
+  await fc.assert(
     fc.property(
       fc.integer({ min: 0, max: 20_000 }),
       fc.integer(),

@@ -2,8 +2,8 @@ import fc from 'fast-check';
 import { readU32LE, readU64LE, writeU32LE, writeU64LE } from 'nori-io';
 import { expect, test } from 'vitest';
 
-test('fixed-width integers agree with DataView', () => {
-  fc.assert(
+test('fixed-width integers agree with DataView', async () => {
+  await fc.assert(
     fc.property(fc.maxSafeNat(), fc.nat(3), (value, offset) => {
       const bytes = new Uint8Array(12);
       const view = new DataView(bytes.buffer);

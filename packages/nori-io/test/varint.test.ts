@@ -25,8 +25,8 @@ test('powers of two and their neighbours round-trip, and their prefixes do not d
   for (const value of boundaries) roundTrip(value);
 });
 
-test('any value below 2^53 round-trips', () => {
-  fc.assert(fc.property(fc.maxSafeNat(), roundTrip));
+test('any value below 2^53 round-trips', async () => {
+  await fc.assert(fc.property(fc.maxSafeNat(), roundTrip));
 });
 
 test('known encodings are those of LEB128', () => {
@@ -46,8 +46,8 @@ test('overlong and oversized encodings are rejected', () => {
   expect(cursor.problem).toBe('too-large');
 });
 
-test('arbitrary bytes are either a canonical encoding or rejected', () => {
-  fc.assert(
+test('arbitrary bytes are either a canonical encoding or rejected', async () => {
+  await fc.assert(
     fc.property(fc.uint8Array({ maxLength: 12 }), (bytes) => {
       const end = readVarint(bytes, 0, cursor);
       if (end === -1) {

@@ -38,7 +38,7 @@ export const readTable = (fs: FileSystem, path: string): [key: Uint8Array, value
 
 /** Resolves once background work has stopped using the file system. No timer needs to fire for that. */
 export const idle = async (fs: MemoryFileSystem): Promise<void> => {
-  for (let before = ''; before !== JSON.stringify(fs.stats().operations); ) {
+  for (let before = ''; before !== JSON.stringify(fs.stats().operations);) {
     before = JSON.stringify(fs.stats().operations);
     for (let i = 0; i < 5; i++) await new Promise(setImmediate);
   }

@@ -44,7 +44,7 @@ const shorten = async (seed: number, steps: readonly PlannedStep[], failed: Outc
   let outcome = failed;
   let tries = 0;
   for (let chunk = steps.length >> 1; chunk >= 1; chunk >>= 1) {
-    for (let at = 0; at < shortest.length && tries < TRIES_TO_SHORTEN; ) {
+    for (let at = 0; at < shortest.length && tries < TRIES_TO_SHORTEN;) {
       const fewer = [...shortest.slice(0, at), ...shortest.slice(at + chunk)];
       const found = await perform(seed, fewer);
       tries++;

@@ -110,12 +110,12 @@ test.each([
   expect(problems[0]).not.toContain('hunter2');
 });
 
-test('any value gives options or one-line warnings', () => {
+test('any value gives options or one-line warnings', async () => {
   const names = ['ENDPOINT', 'HEADERS', 'PROTOCOL', 'TIMEOUT'].map((name) => `OTEL_EXPORTER_OTLP_${name}`);
   const name = fc.constantFrom(...names, 'OTEL_LOGS_EXPORTER', 'OTEL_RESOURCE_ATTRIBUTES', 'OTEL_TRACES_SAMPLER');
   const value = fc.string({ unit: fc.constantFrom('http://', 'a', '1', 'é', ...'=,%:@/?#"\n\0 ') });
   const isOneLine = (problem: string) => !problem.includes('\n');
-  fc.assert(
+  await fc.assert(
     fc.property(fc.dictionary(name, value), (variables) => withEndpoint(variables).problems.every(isOneLine)),
     { seed: 1, numRuns: 500 },
   );

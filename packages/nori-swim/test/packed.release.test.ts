@@ -30,7 +30,7 @@ beforeAll(async () => {
   const files = (await readdir(archives)).map((file) => join(archives, file));
   await run('npm', ['install', '--offline', '--no-audit', '--no-fund', ...files], { cwd: dir });
   const source = await readFile(new URL('./readme-example.ts', import.meta.url), 'utf8');
-  const { code } = await transform(source, { loader: 'ts', format: 'esm', target: 'node20' });
+  const { code } = await transform(source, { loader: 'ts', format: 'esm', target: 'node26' });
   await writeFile(join(dir, 'example.mjs'), code);
 }, 120_000);
 

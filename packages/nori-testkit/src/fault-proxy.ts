@@ -202,7 +202,7 @@ class Pipe {
     this.#to = to;
     from.setNoDelay(true);
     from.on('error', () => {});
-    from.on('data', (bytes) => this.take(bytes));
+    from.on('data', (bytes: Buffer) => this.take(bytes));
     to.on('drain', () => this.pump());
   }
 

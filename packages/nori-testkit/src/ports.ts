@@ -77,7 +77,7 @@ export const reservePorts = async (count: number, options: PortOptions = {}): Pr
     for (const guard of guards.splice(0)) guard.close();
   };
   try {
-    for (let conflicts = 0; ports.length < count; ) {
+    for (let conflicts = 0; ports.length < count;) {
       const previous = consecutive ? ports.at(-1) : undefined;
       const port = previous === undefined ? FIRST_PORT + randomInt(PORT_COUNT - count + 1) : previous + 1;
       const guard = createSocket('udp4').unref();

@@ -165,7 +165,7 @@ export class WriteGroup {
     // A buffer was detached, which the write reports.
     if (staged.length !== this.bytes) return;
     const length = new VarintCursor();
-    for (let start = MARKER_BYTES; start < staged.length; ) {
+    for (let start = MARKER_BYTES; start < staged.length;) {
       const crcAt = readVarint(staged, start, length) + 1;
       finishRecord(staged, start, crcAt, length.value, this.#salt);
       start = crcAt + 4 + length.value;

@@ -133,7 +133,7 @@ function slow(fs: FileSystem, rng: Rng): FileSystem {
     if (rng.chance(0.1)) await new Promise((resolve) => setImmediate(resolve));
   };
   const pieces = async (length: number, take: (from: number, to: number) => void): Promise<void> => {
-    for (let at = 0; at < length; ) {
+    for (let at = 0; at < length;) {
       const to = Math.min(length, at + rng.pick([7, 100, 1000, 4096]));
       await others();
       take(at, to);

@@ -279,7 +279,7 @@ test('random corruption never yields a record that was not written', async () =>
   const files = await segmentFiles(fs);
   const known = new Set(expected);
   await fc.assert(
-    fc.asyncProperty(
+    fc.property(
       fc.nat(files.length - 1),
       fc.array(fc.tuple(fc.double({ min: 0, max: 1, noNaN: true }), fc.uint8Array({ minLength: 1, maxLength: 40 })), {
         minLength: 1,

@@ -79,8 +79,8 @@ describe('options', () => {
 describe('retries', () => {
   const failure = { retryAfterMs: 0, leaderAddress: '' };
 
-  test('back off exponentially with jitter, up to a limit', () => {
-    fc.assert(
+  test('back off exponentially with jitter, up to a limit', async () => {
+    await fc.assert(
       fc.property(fc.integer({ min: 1, max: 2000 }), fc.double({ min: 0, max: 0.999, noNaN: true }), (failures, r) => {
         const delay = backoffMs(failures, 10, 1000, () => r);
         const full = Math.min(1000, 10 * 2 ** (failures - 1));
@@ -116,14 +116,14 @@ describe('the in-flight table', () => {
     return made;
   };
 
-  test('finds and counts operations by ID, however late their results', () => {
+  test('finds and counts operations by ID, however late their results', async () => {
     // The model is a Map. A `pass` step runs enough operations that new IDs displace waiting ones.
     const step = fc.record({
       what: fc.constantFrom('add', 'add', 'add', 'take', 'abandon', 'pass'),
       pick: fc.nat(),
       rows: fc.constantFrom(1, 1, 1, 7),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(step, { size: '+1', maxLength: 400 }), fc.constantFrom(1, 0xffef_ff00), (steps, firstId) => {
         const inFlight = new InFlight();
         const model = new Map<number, Operation>();
@@ -176,9 +176,9 @@ describe('the in-flight table', () => {
 });
 
 describe('the queue', () => {
-  test('is FIFO and skips dead entries', () => {
+  test('is FIFO and skips dead entries', async () => {
     const step = fc.oneof(fc.constant('push'), fc.constant('shift'), fc.nat({ max: 200 }));
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 600 }), (steps) => {
         const queue = new OperationQueue();
         const model: Operation[] = [];
@@ -208,8 +208,8 @@ describe('the queue', () => {
 });
 
 describe('slabs', () => {
-  test('hold strings and bytes without overlap', () => {
-    fc.assert(
+  test('hold strings and bytes without overlap', async () => {
+    await fc.assert(
       fc.property(
         fc.array(
           fc.oneof(

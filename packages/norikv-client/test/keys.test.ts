@@ -23,16 +23,16 @@ describe.each([
   const format = keyFormat('app', tag, 'index', part, part);
   const key = (pair) => format.key('acme', ...pair);
 
-  test('sorts by its value, before the next part counts', () => {
+  test('sorts by its value, before the next part counts', async () => {
     const property = fc.property(fc.array(values, { minLength: 4, maxLength: 4 }), (some) => {
       const pairs = some.flatMap((first) => some.map((second) => [first, second]));
       const expected = pairs.toSorted((a, b) => compare(a[0], b[0]) || compare(a[1], b[1]));
       expect(pairs.map(key).sort(compareBytes).map(format.parse)).toEqual(expected.map((pair) => ['acme', ...pair]));
     });
-    fc.assert(property, { numRuns: 200 });
+    await fc.assert(property, { numRuns: 200 });
   });
 
-  test('is in a range exactly if its value is, including both bounds', () => {
+  test('is in a range exactly if its value is, including both bounds', async () => {
     const last = keyFormat('app', tag, part);
     const holds = ({ prefix, gte, lt }, found) =>
       found.startsWith(prefix) && compareBytes(found, gte) >= 0 && compareBytes(found, lt) < 0;
@@ -44,11 +44,11 @@ describe.each([
         expect(key([value, other]).startsWith(format.range(['acme', from]).prefix)).toBe(compare(from, value) === 0);
       }
     });
-    fc.assert(property, { numRuns: 200 });
+    await fc.assert(property, { numRuns: 200 });
   });
 });
 
-test("no text changes the hash tag, or reaches another tenant's keys", () => {
+test("no text changes the hash tag, or reaches another tenant's keys", async () => {
   const format = keyFormat('app', text, tag, text);
   const tagOf = (key) => Buffer.from(hashTagOf(Buffer.from(key))).toString();
   const property = fc.property(anyText, anyTag, anyTag, (typed, tenant, other) => {
@@ -57,7 +57,7 @@ test("no text changes the hash tag, or reaches another tenant's keys", () => {
     expect(`{${tagOf(key)}}`).toBe(tag.encode(tenant));
     expect(key.startsWith(format.range([typed, other]).prefix)).toBe(tenant === other);
   });
-  fc.assert(property, { numRuns: 500 });
+  await fc.assert(property, { numRuns: 500 });
 });
 
 test('text beyond ASCII keeps its size, and zero has one key', () => {

@@ -193,8 +193,8 @@ const readAll = (frame: OperationFrame): object[] => {
 };
 
 describe('the frame encoder', () => {
-  test('writes operation frames byte for byte as protobuf-es does, and they read back', () => {
-    fc.assert(
+  test('writes operation frames byte for byte as protobuf-es does, and they read back', async () => {
+    await fc.assert(
       fc.property(anyFrame, (frame) => {
         const encoded = encodeOperationFrame(frame);
         expect(encoded.subarray(5)).toEqual(toBinary(OperationFrameSchema, frame));
@@ -205,7 +205,7 @@ describe('the frame encoder', () => {
     );
   });
 
-  test('writes result frames byte for byte as protobuf-es does, and they read back', () => {
+  test('writes result frames byte for byte as protobuf-es does, and they read back', async () => {
     const frames = fc.record({
       ids: uint32s,
       statuses: bytes,
@@ -225,7 +225,7 @@ describe('the frame encoder', () => {
         { maxLength: 3 },
       ),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(frames, (init) => {
         const frame = create(ResultFrameSchema, {
           ...init,
@@ -241,8 +241,8 @@ describe('the frame encoder', () => {
 });
 
 describe('operation frames', () => {
-  test('that are consistent pass, and read back row by row', () => {
-    fc.assert(
+  test('that are consistent pass, and read back row by row', async () => {
+    await fc.assert(
       fc.property(rows, fc.integer({ min: 0, max: 0xffffff00 }), (input, firstId) => {
         const { frame, seen } = columnsOf(input, firstId);
         expect(validateOperationFrame(frame)).toBeUndefined();
@@ -252,8 +252,8 @@ describe('operation frames', () => {
     );
   });
 
-  test('with arbitrary columns are either rejected or fully readable', () => {
-    fc.assert(
+  test('with arbitrary columns are either rejected or fully readable', async () => {
+    await fc.assert(
       fc.property(anyFrame, (frame) => {
         if (validateOperationFrame(frame) === undefined) {
           for (const row of readAll(frame)) for (const value of Object.values(row)) expect(value).not.toBeNaN();
@@ -264,8 +264,8 @@ describe('operation frames', () => {
     );
   });
 
-  test('decoded from any bytes never crash the checks', () => {
-    fc.assert(
+  test('decoded from any bytes never crash the checks', async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 200 }), (garbage) => {
         let frame: OperationFrame;
         try {
@@ -350,10 +350,10 @@ describe('result frames', () => {
     { maxLength: 100 },
   );
 
-  test('round-trip through one builder and reader, frame after frame', () => {
+  test('round-trip through one builder and reader, frame after frame', async () => {
     const builder = new ResultFrameBuilder();
     const reader = new ResultReader();
-    fc.assert(
+    await fc.assert(
       fc.property(results, (input) => {
         input.forEach((r, id) => {
           if (r.type === 'value') builder.value(id, r.value, r.term, r.index, r.expiresAtMs);

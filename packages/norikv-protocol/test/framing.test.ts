@@ -15,9 +15,9 @@ const codeOf = (run: () => void): string | undefined => {
 };
 
 describe('message framing', () => {
-  test('keeps nothing of a message until it is accepted, and loses nothing (rule 24)', () => {
+  test('keeps nothing of a message until it is accepted, and loses nothing (rule 24)', async () => {
     const messagesOf = fc.array(fc.uint8Array({ maxLength: 40 }), { maxLength: 8 });
-    fc.assert(
+    await fc.assert(
       fc.property(messagesOf, fc.integer({ min: 1, max: 100 }), (messages, chunkBytes) => {
         const out: Uint8Array[] = [];
         let accepted = -1;
@@ -31,7 +31,7 @@ describe('message framing', () => {
           return accepted === out.length;
         };
         const stream = joined(messages.map(frameMessage));
-        for (let at = 0; at < stream.length; ) {
+        for (let at = 0; at < stream.length;) {
           const chunk = stream.subarray(at, at + chunkBytes);
           const leftBytes = splitter.push(chunk);
           if (leftBytes > 0) accepted = out.length;
@@ -42,8 +42,8 @@ describe('message framing', () => {
     );
   });
 
-  test('returns the same messages for any chunk boundaries', () => {
-    fc.assert(
+  test('returns the same messages for any chunk boundaries', async () => {
+    await fc.assert(
       fc.property(
         fc.array(fc.uint8Array({ maxLength: 200 }), { maxLength: 12 }),
         fc.array(fc.integer({ min: 0, max: 60 }), { minLength: 1, maxLength: 40 }),

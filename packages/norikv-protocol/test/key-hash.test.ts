@@ -46,8 +46,8 @@ describe('key hashing', () => {
     expect(await loadKeyHasher()).toBe(hasher);
   });
 
-  test('jump hash equals the reference in BigInt for any hash and number of buckets', () => {
-    fc.assert(
+  test('jump hash equals the reference in BigInt for any hash and number of buckets', async () => {
+    await fc.assert(
       fc.property(fc.bigInt({ min: 0n, max: 2n ** 64n - 1n }), fc.integer({ min: 1, max: 2 ** 31 - 1 }), (hash, n) => {
         const high = Number(hash >> 32n);
         const low = Number(hash & 0xffffffffn);
@@ -60,8 +60,8 @@ describe('key hashing', () => {
     );
   });
 
-  test('moves keys only onto the new bucket when one is added', () => {
-    fc.assert(
+  test('moves keys only onto the new bucket when one is added', async () => {
+    await fc.assert(
       fc.property(fc.integer(), fc.integer(), fc.integer({ min: 1, max: 3000 }), (high, low, n) => {
         const before = jumpHash(high, low, n);
         const after = jumpHash(high, low, n + 1);

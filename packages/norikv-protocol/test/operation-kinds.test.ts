@@ -48,7 +48,7 @@ test('each row of a frame with all kinds gets its own elements of the columns', 
   expect(validateOperationFrame(frame)).toBeUndefined();
   const reader = new OperationReader();
   const read = [];
-  for (reader.reset(frame); reader.next(); ) {
+  for (reader.reset(frame); reader.next();) {
     const { kind, value, scan, txn, sequence, maxStalenessMs } = reader;
     read.push({ kind, value: [...value], scan: [...scan], txn: [...txn], sequence, maxStalenessMs });
   }

@@ -23,9 +23,9 @@ const frames = fc.record({
 });
 
 describe('the decoder of result frames', () => {
-  test('reads what protobuf-es writes, frame after frame', () => {
+  test('reads what protobuf-es writes, frame after frame', async () => {
     const decoder = new ResultFrameDecoder();
-    fc.assert(
+    await fc.assert(
       fc.property(frames, (frame) => {
         const { expiryRows = [], expiriesMs = [] } = frame;
         const message = create(ResultFrameSchema, { ...frame, expiryRows, expiriesMs });
@@ -52,9 +52,9 @@ describe('the decoder of result frames', () => {
     expect(() => new ResultFrameDecoder().decode(new Uint8Array(message))).toThrow(expected);
   });
 
-  test('throws only ProtocolError for arbitrary bytes', () => {
+  test('throws only ProtocolError for arbitrary bytes', async () => {
     const decoder = new ResultFrameDecoder();
-    fc.assert(
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 300 }), (message) => {
         try {
           decoder.decode(message);

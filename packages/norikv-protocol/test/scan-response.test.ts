@@ -15,8 +15,8 @@ const pages = fc.record(
   { requiredKeys: ['entries', 'nextToken'] },
 );
 
-test('a page encodes to the bytes of protobuf-es, and decodes to buffers of its own', () => {
-  fc.assert(
+test('a page encodes to the bytes of protobuf-es, and decodes to buffers of its own', async () => {
+  await fc.assert(
     fc.property(pages, (page) => {
       const entries = page.entries.map(({ key, value, version: { term, index }, expiresAtMs }) => {
         const expiry = expiresAtMs === undefined ? {} : { expiresAtMs: BigInt(expiresAtMs) };
@@ -47,9 +47,9 @@ test('unknown fields are skipped at every depth', () => {
   ]);
 });
 
-test('a damaged page decodes or throws a ProtocolError', () => {
+test('a damaged page decodes or throws a ProtocolError', async () => {
   const decoder = new ScanResponseDecoder();
-  fc.assert(
+  await fc.assert(
     fc.property(pages, fc.array(fc.tuple(fc.nat(), fc.nat(255))), fc.nat(), (page, changes, cut) => {
       const message = encodeScanResponse(page);
       for (const [at, byte] of changes) message[at % message.length] = byte;

@@ -6,7 +6,7 @@ import { SHORT_HASH_BYTES_END, shortHash, shortHashHigh } from '../src/short-has
 test('short inputs have the same hash as in WebAssembly', async () => {
   const { hash } = await loadKeyHasher();
   const bytes = fc.uint8Array({ maxLength: SHORT_HASH_BYTES_END - 1 });
-  fc.assert(
+  await fc.assert(
     fc.property(bytes, (input) => {
       const low = shortHash(input);
       expect(BigInt.asUintN(32, BigInt(shortHashHigh())) * 2n ** 32n + BigInt.asUintN(32, BigInt(low))).toBe(

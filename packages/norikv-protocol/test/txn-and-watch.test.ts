@@ -146,8 +146,8 @@ const describeCodec = <T>(
   decode: (message: Uint8Array) => T,
 ) =>
   describe(schema.name, () => {
-    test('encodes to the bytes of protobuf-es, and decodes them despite an unknown field', () => {
-      fc.assert(
+    test('encodes to the bytes of protobuf-es, and decodes them despite an unknown field', async () => {
+      await fc.assert(
         fc.property(values, (value) => {
           const message = encode(value);
           expect(message).toEqual(encoded(schema, toMessage(value)));
@@ -157,8 +157,8 @@ const describeCodec = <T>(
       );
     });
 
-    test('decodes damaged bytes as protobuf-es does, or throws a ProtocolError', () => {
-      fc.assert(
+    test('decodes damaged bytes as protobuf-es does, or throws a ProtocolError', async () => {
+      await fc.assert(
         fc.property(values, few(fc.tuple(fc.nat(), fc.nat(255))), fc.nat(), (value, changes, cut) => {
           const whole = encode(value);
           for (const [at, byte] of changes) whole[at % whole.length] = byte;

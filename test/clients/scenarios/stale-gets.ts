@@ -50,7 +50,7 @@ export const STALE_GETS: readonly Scenario[] = [
         expect(nodes[1].link.bytes).toBe(bytes);
       });
       // By then the follower's distance is known.
-      for (const endMs = performance.now() + 500; performance.now() < endMs; ) await servedBy(SINGLE, 1);
+      for (const endMs = performance.now() + 500; performance.now() < endMs;) await servedBy(SINGLE, 1);
       await servedBy(HEAVY, 1);
     },
   },

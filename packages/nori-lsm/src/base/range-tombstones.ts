@@ -272,7 +272,7 @@ const FEW_TIES = 8;
 const firstAtOrAbove = (words: Int32Array, word: number): number => {
   const half = word >> 1;
   let low = 0;
-  for (let length = words.length; length > 1; ) {
+  for (let length = words.length; length > 1;) {
     const step = length >>> 1;
     low += step & (((words[low + step - 1]! >> 1) - half) >> 31);
     length -= step;
@@ -299,7 +299,7 @@ class Successors {
     let found = at;
     while (next[found] !== found) found = next[found]!;
     // Path compression.
-    for (let i = at; next[i] !== found; ) {
+    for (let i = at; next[i] !== found;) {
       const after = next[i]!;
       next[i] = found;
       i = after;

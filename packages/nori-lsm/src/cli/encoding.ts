@@ -28,7 +28,7 @@ export const show = (bytes: Uint8Array, encoding: TextEncoding): string => {
   const text = decode(bytes);
   if (text !== undefined) return escaped(text);
   let shown = '';
-  for (let at = 0; at < bytes.length; ) {
+  for (let at = 0; at < bytes.length;) {
     const length = characterBytes(bytes, at);
     shown += length === 0 ? hexEscape(bytes[at]!) : escaped(decode(bytes.subarray(at, at + length))!);
     at += length || 1;

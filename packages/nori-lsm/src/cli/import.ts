@@ -152,7 +152,7 @@ const different = (what: string): LsmError =>
 async function* entriesOf(source: Source): AsyncGenerator<[key: Uint8Array, value: Uint8Array]> {
   const iterator = source.iterator({ highWaterMarkBytes: BATCH_BYTES, fillCache: false });
   try {
-    for (let entries = await iterator.nextv(READ_ENTRIES); entries.length > 0; ) {
+    for (let entries = await iterator.nextv(READ_ENTRIES); entries.length > 0;) {
       yield* entries;
       entries = await iterator.nextv(READ_ENTRIES);
     }

@@ -170,7 +170,7 @@ export class ManualCompaction {
   /** Repeats `step` exclusively, until it returns false. */
   async #inSteps(step: () => Promise<boolean>): Promise<void> {
     const { pace, signal } = this.#options;
-    for (let hasMore = true; hasMore; ) {
+    for (let hasMore = true; hasMore;) {
       await pace?.({ doneBytes: this.#doneBytes, totalBytes: this.#doneBytes + this.#remainingBytes() });
       await this.#runner.exclusive(async () => {
         await this.#measure();
@@ -321,7 +321,7 @@ export class ManualCompaction {
   async #waitFor(holds: () => boolean): Promise<boolean> {
     const { clock } = this.#background;
     const { waitMs = 0, signal } = this.#options;
-    for (const untilMs = clock.monotonic() + waitMs; !holds() && clock.monotonic() < untilMs; ) {
+    for (const untilMs = clock.monotonic() + waitMs; !holds() && clock.monotonic() < untilMs;) {
       await new Promise<void>((resolve) => clock.setTimer(POLL_MS, resolve));
       if (this.#background.isStopping) throw closedError();
       signal?.throwIfAborted();

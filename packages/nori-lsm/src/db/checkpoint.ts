@@ -83,7 +83,7 @@ export const copyFile = async (fs: FileSystem, from: string, to: string): Promis
     isMade = true;
     try {
       const chunk = new Uint8Array(COPY_BYTES);
-      for (let at = 0; ; ) {
+      for (let at = 0; ;) {
         const count = await source.read(chunk, at);
         if (count === 0) break;
         await target.write([chunk.subarray(0, count)], at);

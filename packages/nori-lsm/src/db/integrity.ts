@@ -39,7 +39,7 @@ const scrubTable = async (
   try {
     await damage.scan(table, async (bytes) => {
       await afterRead(bytes);
-      for (aheadBytes += bytes; aheadBytes > 0; ) aheadBytes -= (await comparison.next()).value ?? aheadBytes;
+      for (aheadBytes += bytes; aheadBytes > 0;) aheadBytes -= (await comparison.next()).value ?? aheadBytes;
     });
     for await (const bytes of comparison) await afterRead(bytes);
   } finally {

@@ -161,7 +161,7 @@ export class DeadSpans {
 
   #firstEndingAfter(bytes: Uint8Array, start: number, length: number): number {
     let low = 0;
-    for (let high = this.#spans.length; low < high; ) {
+    for (let high = this.#spans.length; low < high;) {
       const middle = (low + high) >>> 1;
       const { end } = this.#spans[middle]!;
       if (compareRange(bytes, start, length, end, 0, end.length, 0) < 0) high = middle;

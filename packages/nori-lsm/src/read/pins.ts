@@ -78,7 +78,7 @@ export class PinList {
 
   /** Oldest first. */
   *[Symbol.iterator](): Iterator<Pin> {
-    for (let pin = this.#first; pin !== undefined; ) {
+    for (let pin = this.#first; pin !== undefined;) {
       const next: Pin | undefined = pin.next;
       yield pin;
       pin = next;

@@ -31,7 +31,7 @@ export const detectKeyspaces = async (
     const reader = await SSTableReader.open({ fs, path: `${dir}/${tableName(number)}` });
     try {
       const cursor = reader.cursor();
-      for (cursor.seek(MAPPED); cursor.valid; ) {
+      for (cursor.seek(MAPPED); cursor.valid;) {
         const id = idOf(cursor.key);
         if (id === undefined) return { hasMappedKeys: false, keyspaces: [] };
         if (id > 0) found.add(id);

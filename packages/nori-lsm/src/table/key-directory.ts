@@ -144,7 +144,7 @@ export class KeyDirectory {
     const length = key.length - prefixLength;
     const ends = this.#anchorEnds;
     let low = 0;
-    for (let high = ends.length; low < high; ) {
+    for (let high = ends.length; low < high;) {
       const middle = (low + high) >>> 1;
       const start = middle === 0 ? 0 : ends[middle - 1]!;
       if (compareRange(this.#anchors, start, ends[middle]! - start, key, prefixLength, length, 0) < 0) low = middle + 1;

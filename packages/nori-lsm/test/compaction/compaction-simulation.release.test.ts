@@ -45,7 +45,7 @@ const simulate = async (next: (i: number) => number, options: Partial<LsmOptions
 };
 
 const atRest = async (db: Lsm): Promise<void> => {
-  for (let before = -1; before !== db.stats().compactions; ) {
+  for (let before = -1; before !== db.stats().compactions;) {
     before = db.stats().compactions;
     for (let i = 0; i < 100; i++) await turn();
   }

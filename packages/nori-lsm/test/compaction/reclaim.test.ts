@@ -14,7 +14,7 @@ const turns = async (): Promise<void> => {
 
 /** Waits until compaction is idle. */
 const atRest = async (db: Lsm): Promise<void> => {
-  for (let before = -1; before !== db.stats().compactions; ) {
+  for (let before = -1; before !== db.stats().compactions;) {
     before = db.stats().compactions;
     await turns();
   }

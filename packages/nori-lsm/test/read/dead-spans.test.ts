@@ -92,7 +92,7 @@ test('a write that a scan has missed is found behind any number of versions', as
   const keys = times(100, (i) => keyOf('a', i));
   await aged.write([...keys.map(remove), ...times(COUNT, () => remove(keys[6]))]);
   const cursor = aged.db.cursor({ unpositioned: true, stepsMax: 1 });
-  for (cursor.first(); text(cursor.passedKey) !== keys[8]; ) cursor.resume();
+  for (cursor.first(); text(cursor.passedKey) !== keys[8];) cursor.resume();
   await aged.write([put(`${keys[7]}!`, 1)]);
   while (cursor.isUnderWay) cursor.resume();
   cursor.close();

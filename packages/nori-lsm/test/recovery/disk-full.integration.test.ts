@@ -58,7 +58,7 @@ for (const wal of [true, false]) {
           written++;
         });
       // A single failure may be transient, because a flush frees WAL segments. The disk is full once failures persist.
-      for (let refusals = 0; refusals < REFUSALS_IN_A_ROW && written < 10_000; ) {
+      for (let refusals = 0; refusals < REFUSALS_IN_A_ROW && written < 10_000;) {
         try {
           await put();
           refusals = 0;

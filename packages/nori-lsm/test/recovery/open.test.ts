@@ -247,7 +247,7 @@ test('opens and reads on a full disk after a crash, and writes resume once there
     }
     const again = await Lsm.open({ ...options, fs: killed });
     killed.capacityBytes = Number.POSITIVE_INFINITY;
-    for (let isBack = false; !isBack; ) {
+    for (let isBack = false; !isBack;) {
       isBack = await again.put('more', 'v').then(
         () => true,
         () => false,

@@ -95,7 +95,7 @@ function readPem(path: string): string | undefined {
   const file = openSync(path, 'r');
   try {
     const bytes = Buffer.alloc(PEM_BYTES_MAX + 1);
-    for (let length = 0; length < bytes.length; ) {
+    for (let length = 0; length < bytes.length;) {
       const count = readSync(file, bytes.subarray(length));
       if (count === 0) return bytes.toString('utf8', 0, length);
       length += count;

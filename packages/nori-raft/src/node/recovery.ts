@@ -70,7 +70,7 @@ interface LoggedMembers {
 function membersAt(index: number, log: GroupLog, snapshot: SnapshotMeta): LoggedMembers {
   const state = new ReplicatedState(snapshot.state);
   const voters = new Set(snapshot.mark.config.voters);
-  for (let next = snapshot.mark.index + 1; next <= index; ) {
+  for (let next = snapshot.mark.index + 1; next <= index;) {
     for (const { type, data } of log.entries(next, index + 1, READ_BYTES)!) {
       next++;
       if (type === 'conf-change') {

@@ -28,8 +28,8 @@ const changes: fc.Arbitrary<ConfChange> = fc
   );
 
 describe('The encoding of configuration changes', () => {
-  test('Round-trips', () => {
-    fc.assert(
+  test('Round-trips', async () => {
+    await fc.assert(
       fc.property(changes, (change) => {
         expect(decodeConfChange(encodeConfChange(change))).toEqual(change);
       }),
@@ -79,9 +79,9 @@ describe('The encoding of configuration changes', () => {
     );
   });
 
-  test('Corrupt, truncated or random bytes decode to a change with that encoding, or throw a typed error', () => {
+  test('Corrupt, truncated or random bytes decode to a change with that encoding, or throw a typed error', async () => {
     const rng = new Rng(seed);
-    const valid = fc.sample(changes, { seed, numRuns: 200 }).map(encodeConfChange);
+    const valid = (await fc.sample(changes, { seed, numRuns: 200 })).map(encodeConfChange);
     let refused = 0;
     for (let round = 0; round < 5000; round++) {
       let bytes = rng.chance(0.3) ? rng.bytes(rng.int(30)) : rng.pick(valid).slice();

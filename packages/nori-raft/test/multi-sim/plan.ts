@@ -280,7 +280,7 @@ function makeFaults(rng: Rng, { faultMs }: MultiConfig): MultiFault[] {
     };
     faults.push(fault);
     // Faults tend to come in bursts.
-    for (let afterMs = 0; rng.chance(0.3); ) {
+    for (let afterMs = 0; rng.chance(0.3);) {
       afterMs += rng.next() * rng.pick([2, 20, 700]);
       faults.push({
         ...fault,

@@ -70,7 +70,7 @@ class Shrinker {
   /** Removes ever smaller chunks of the faults. */
   async #cutFaults(): Promise<void> {
     for (let size = this.plan.faults.length; size >= 1; size = size === 1 ? 0 : Math.ceil(size / 2)) {
-      for (let from = 0; from < this.plan.faults.length; ) {
+      for (let from = 0; from < this.plan.faults.length;) {
         const { faults } = this.plan;
         const remaining = [...faults.slice(0, from), ...faults.slice(from + size)];
         if (!(await this.#accept({ ...this.plan, faults: remaining }))) from += size;

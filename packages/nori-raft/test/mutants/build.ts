@@ -65,7 +65,7 @@ const bundle = async (options: BuildOptions, patches: readonly Patch[], simulato
     bundle: true,
     format: 'esm',
     platform: 'node',
-    target: 'node20',
+    target: 'node26',
     logLevel: 'silent',
     define: { ...options.define, 'globalThis.NORI_CHECKS': 'true' },
     plugins: [patching(patches, applied, simulator)],

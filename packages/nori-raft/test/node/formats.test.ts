@@ -32,9 +32,9 @@ describe('the default codec', () => {
   const { encode, decode } = commandCodec(undefined);
   const survives = (value) => assert.deepEqual(decode(encode([value])), [value]);
 
-  test('returns any plain value unchanged', () => {
+  test('returns any plain value unchanged', async () => {
     const kinds = { withBigInt: true, withMap: true, withSet: true, withNullPrototype: true, maxDepth: 4 };
-    fc.assert(fc.property(fc.anything(kinds), survives));
+    await fc.assert(fc.property(fc.anything(kinds), survives));
     const long = 'x'.repeat(300);
     const awkward = [
       -0,
@@ -120,7 +120,7 @@ describe('a state that is encoded in slices', () => {
     (pairs) => Object.setPrototypeOf(Object.fromEntries(pairs), null),
   ];
 
-  test('has the bytes of one that is encoded at once', () => {
+  test('has the bytes of one that is encoded at once', async () => {
     const container = fc.constantFrom(...CONTAINERS);
     const value = fc.anything({
       withBigInt: true,
@@ -144,7 +144,7 @@ describe('a state that is encoded in slices', () => {
         return sliced(state).bytes.equals(encodeState(state));
       },
     );
-    fc.assert(property, { seed: seedFromEnv(), numRuns: 40 });
+    await fc.assert(property, { seed: seedFromEnv(), numRuns: 40 });
     const large = new Set(new Array(66_000).keys());
     expect([sliced(large).bytes.equals(encodeState(large)), sliced(large).slices]).toEqual([true, 8]);
   });

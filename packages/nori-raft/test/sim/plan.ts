@@ -243,7 +243,7 @@ function makeFaults(rng: Rng, { faultMs }: SeedConfig): Fault[] {
     };
     faults.push(fault);
     // Faults come in bursts: hitting a replica again during its recovery finds bugs that single faults do not.
-    for (let afterMs = 0; rng.chance(0.3); ) {
+    for (let afterMs = 0; rng.chance(0.3);) {
       afterMs += rng.next() * rng.pick([2, 20, 1000]);
       faults.push({
         ...fault,

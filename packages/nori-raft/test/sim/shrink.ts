@@ -67,7 +67,7 @@ class Shrinker {
   }
 
   run(): void {
-    for (let before = ''; before !== this.#size && this.#isLeft; ) {
+    for (let before = ''; before !== this.#size && this.#isLeft;) {
       before = this.#size;
       this.#cutEnd();
       this.#cutFaults();
@@ -162,7 +162,7 @@ function minimize<T>(all: readonly T[], accept: (remaining: readonly T[]) => boo
   let items = all;
   if (items.length > 0 && accept([])) return;
   for (let size = Math.ceil(items.length / 2); size >= 1; size = size === 1 ? 0 : Math.ceil(size / 2)) {
-    for (let from = 0; from < items.length; ) {
+    for (let from = 0; from < items.length;) {
       const remaining = [...items.slice(0, from), ...items.slice(from + size)];
       if (accept(remaining)) items = remaining;
       else from += size;

@@ -19,7 +19,7 @@ test('frames come out as they went in, however the stream is cut', () => {
     const seen: Uint8Array[] = [];
     const reader = new FrameStreamReader(40_000, (frame) => seen.push(frame));
     const chunkMax = rng.pick([3, 70, 1000, 65_536]);
-    for (let at = 0; at < stream.length; ) {
+    for (let at = 0; at < stream.length;) {
       const end = Math.min(stream.length, at + rng.range(1, chunkMax));
       reader.push(stream.slice(at, end), always);
       at = end;

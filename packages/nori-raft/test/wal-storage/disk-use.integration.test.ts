@@ -33,7 +33,7 @@ async function manyGroups(fs: MemoryFileSystem) {
 async function heat(storage: Awaited<ReturnType<typeof manyGroups>>, rng: Rng, totalBytes: number): Promise<number> {
   let most = 0;
   let sinceFlush = 0;
-  for (let written = 0; written < totalBytes; ) {
+  for (let written = 0; written < totalBytes;) {
     const writes = [1, 2, 3].map((groupId) => {
       const last = storage.log(groupId).lastIndex();
       const size = rng.range(100, 1000);

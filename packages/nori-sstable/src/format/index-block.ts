@@ -224,7 +224,7 @@ export class IndexBlock implements Cacheable {
       this.#prefixes[i] = prefix;
       this.#lasts[Math.floor(i / GROUP)] = prefix;
     }
-    for (let first = 0; first < this.count; ) {
+    for (let first = 0; first < this.count;) {
       const end = this.#runEnd(first);
       if (end > first + 1) this.#decodeRun(first, end, common + PREFIX_BYTES);
       first = end;

@@ -22,7 +22,7 @@ export function* deriveScanIndex(table: TableFile): ReadSteps<Uint8Array> {
   for (let p = 0; p < table.partCount; p++) {
     const part = yield* readPart(table, p);
     partStarts.push(blocks);
-    for (let i = 0; i < part.count; ) {
+    for (let i = 0; i < part.count;) {
       const offset = part.offset(i);
       const length = lengthOfBlocks(part, i, READ_BYTES);
       if (buffer.length < length) buffer = new Uint8Array(length);

@@ -13,7 +13,7 @@ export type ReadSteps<T> = Generator<ReadStep, T, Uint8Array>;
 
 /** Performs the reads synchronously, and yields the size of each. */
 export function* performSync<T>(steps: ReadSteps<T>): Generator<number, T, void> {
-  for (let step = steps.next(); ; ) {
+  for (let step = steps.next(); ;) {
     if (step.done) return step.value;
     const { file, offset, into } = step.value;
     step = steps.next(file.readSync(offset, into));
@@ -23,7 +23,7 @@ export function* performSync<T>(steps: ReadSteps<T>): Generator<number, T, void>
 
 /** Asynchronous {@link performSync}. */
 export async function* perform<T>(steps: ReadSteps<T>): AsyncGenerator<number, T, void> {
-  for (let step = steps.next(); ; ) {
+  for (let step = steps.next(); ;) {
     if (step.done) return step.value;
     const { file, offset, into } = step.value;
     step = steps.next(await file.read(offset, into));

@@ -17,7 +17,7 @@ export async function* scrubTable(table: TableFile, fs: FileSystem): AsyncGenera
     const scrub = new Scrub(table, file);
     for (let p = 0; p < table.partCount; p++) {
       const part = await scrub.part(p);
-      for (let i = 0; part !== undefined && i < part.count; ) {
+      for (let i = 0; part !== undefined && i < part.count;) {
         const length = lengthOfBlocks(part, i, READ_BYTES);
         i = await scrub.blocks(p, part, i, length);
         table.announceDamage();

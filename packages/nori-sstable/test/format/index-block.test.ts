@@ -30,8 +30,8 @@ const keys = fc
 
 const order = (a: Separator, b: Separator): number => compareKeys(a.key, b.key) || b.seq - a.seq;
 
-test('find agrees with a linear search of the separators', () => {
-  fc.assert(
+test('find agrees with a linear search of the separators', async () => {
+  await fc.assert(
     fc.property(keys, fc.integer({ min: 1, max: 3 }), (sought, versions) => {
       const separators = sought
         .slice(0, Math.ceil(sought.length / 2))

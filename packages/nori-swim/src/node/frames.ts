@@ -71,7 +71,7 @@ export function requestFrame(
     timeoutMs,
   );
   socket.once('connect', () => writeFrame(socket, frame));
-  socket.on('data', (chunk) => {
+  socket.on('data', (chunk: Buffer) => {
     try {
       const reply = collector.add(chunk);
       if (reply !== undefined) finish({ reply });

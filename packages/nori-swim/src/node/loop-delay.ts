@@ -1,11 +1,11 @@
 // Measures event loop lag. Node's monitor includes its sampling interval in each value, so that is subtracted.
-import { type IntervalHistogram, monitorEventLoopDelay } from 'node:perf_hooks';
+import { type ELDHistogram, monitorEventLoopDelay } from 'node:perf_hooks';
 
 /** Coarse, because only lag near the probe timeout matters and finer sampling costs CPU. */
 const RESOLUTION_MS = 50;
 
 export class LoopDelay {
-  readonly #histogram: IntervalHistogram = monitorEventLoopDelay({ resolution: RESOLUTION_MS });
+  readonly #histogram: ELDHistogram = monitorEventLoopDelay({ resolution: RESOLUTION_MS });
 
   constructor() {
     this.#histogram.enable();

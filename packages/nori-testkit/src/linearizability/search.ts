@@ -96,7 +96,7 @@ class Search<State, Input, Output> {
     stack[STATE] = this.#idOf(this.#model.init());
     if (this.#settle(0)) return this.#result('linearizable', stack[this.#length]!);
     this.#seen.add(stack, 0);
-    for (let frame = 0; frame >= 0; ) {
+    for (let frame = 0; frame >= 0;) {
       const next = this.#placeNext(frame, stepsMax);
       if (next === 'linearizable') return this.#result(next, stack[frame + this.#frameWords + this.#length]!);
       if (next === 'undecided') return this.#result(next, 0);

@@ -17,7 +17,7 @@ const readBytes = (path: string): Buffer => {
   const file = openSync(path, 'r');
   try {
     const chunks: Buffer[] = [];
-    for (let total = 0; total <= FILE_BYTES_MAX; ) {
+    for (let total = 0; total <= FILE_BYTES_MAX;) {
       const chunk = Buffer.alloc(CHUNK_BYTES);
       const bytes = readSync(file, chunk);
       if (bytes === 0) break;

@@ -214,12 +214,12 @@ test('surplus arguments that ask for nothing are accepted', async () => {
   expect(await Promise.all(['k', 'absent'].map(db.getString as never, db))).toEqual(['v', undefined]);
 });
 
-test('a version survives its text form', () => {
+test('a version survives its text form', async () => {
   const part = fc.maxSafeNat();
   const property = fc.property(part, part, (term, index) => {
     expect(parseVersion(formatVersion({ term, index }))).toEqual({ term, index });
   });
-  fc.assert(property, { seed: 54 });
+  await fc.assert(property, { seed: 54 });
   for (const parsed of [[3, 10], { term: '3', index: '10' }]) expect(formatVersion(parsed)).toBe('3.10');
   expect(parseVersion(' "3.10"\n')).toEqual({ term: 3, index: 10 });
   for (const text of ['', '3', '3.', '-3.1', '3.1.4', '"3.1', '1.9007199254740993', 3.1, undefined]) {

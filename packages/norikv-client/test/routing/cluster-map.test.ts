@@ -41,7 +41,7 @@ const mapOf = (...views: readonly ViewInit[]): ClusterMap => {
   return map;
 };
 
-test('each shard is routed as if it were the only one', () => {
+test('each shard is routed as if it were the only one', async () => {
   const shard = fc.record({
     leader: fc.tuple(fc.constantFrom(0, 1, 2), fc.constantFrom(0, 1)),
     replicas: fc.constantFrom([1, 2, 3], [2, 3, 1], [1, 2]),
@@ -66,7 +66,7 @@ test('each shard is routed as if it were the only one', () => {
       expect([together.leaderOf(at), together.replicasOf(at)]).toEqual([alone.leaderOf(0), alone.replicasOf(0)]);
     }
   });
-  fc.assert(property, { seed: 1, numRuns: 500 });
+  await fc.assert(property, { seed: 1, numRuns: 500 });
 });
 
 describe('among views of one epoch', () => {
@@ -205,9 +205,9 @@ test('a hint applies unless a later leader is known and did not send it', () => 
   expect(map.leaderOf(0)).toBe('c:1');
 });
 
-test('the leader of the highest term wins in any order of views and hints', () => {
+test('the leader of the highest term wins in any order of views and hints', async () => {
   const report = fc.record({ term: fc.integer({ min: 1, max: 9 }), isHint: fc.boolean() });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(report, { minLength: 1, maxLength: 12 }), (all) => {
       // Each term has one leader, and no hint comes from a leader.
       const leaderIn = (term: number) => term % 3;

@@ -360,7 +360,7 @@ export class FakeNode {
   }
 
   #execute(rows: readonly ReceivedRow[], builder: ResultFrameBuilder, onGroup: () => void): void {
-    for (let at = 0; at < rows.length; ) {
+    for (let at = 0; at < rows.length;) {
       const group = rows.slice(at, at + Math.max(1, rows[at]!.atomicCount));
       at += group.length;
       this.#executeBatch(group, builder);

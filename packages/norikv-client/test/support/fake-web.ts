@@ -134,7 +134,7 @@ export class FakeWeb {
     if (validateOperationFrame(frame) !== undefined) return refusal('INVALID_ARGUMENT');
     const rows = new OperationReader();
     const served: { id: number; kind: number; response: Response }[] = [];
-    for (rows.reset(frame); rows.next(); ) {
+    for (rows.reset(frame); rows.next();) {
       const { id, kind, key, value, ifAbsent, sequence } = rows;
       const identity = sequence > 0 ? ({ clientId: frame.clientId, sequence } as never) : undefined;
       const method = { [OPERATION_KIND.get]: 'Get', [OPERATION_KIND.put]: 'Put' }[kind] ?? 'Delete';

@@ -59,7 +59,7 @@ test('chunk boundaries change nothing, and corrupted bytes end the stream at mos
   const below = (limit) => Math.floor(rng.next() * limit);
   const feed = (bytes, chunkMax) => {
     const { receive, messages, ends } = open();
-    for (let at = 0; at < bytes.length; ) receive(bytes.subarray(at, (at += 1 + below(chunkMax))));
+    for (let at = 0; at < bytes.length;) receive(bytes.subarray(at, (at += 1 + below(chunkMax))));
     return { messages, ends };
   };
   expect(feed(valid, 1)).toEqual({ messages: [[1, 2, 3]], ends: [{ status: 14, message: 'going away' }] });

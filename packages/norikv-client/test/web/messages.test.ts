@@ -35,8 +35,8 @@ const big = (numbers: object): Record<string, unknown> =>
   );
 const asVersion = (each: object | undefined) => (each === undefined ? {} : { ifVersion: big(each) });
 
-test('get, put and delete requests decode to their inputs', () => {
-  fc.assert(
+test('get, put and delete requests decode to their inputs', async () => {
+  await fc.assert(
     fc.property(row, identity, fc.nat(), (each, writer, small) => {
       const { key, value, ttlMs, ifAbsent, ifVersion } = each;
       const fields = { key, ...asVersion(ifVersion), identity: big(writer) };
@@ -53,7 +53,7 @@ test('get, put and delete requests decode to their inputs', () => {
   );
 });
 
-test('scan requests decode to their inputs, with empty or absent bounds', () => {
+test('scan requests decode to their inputs, with empty or absent bounds', async () => {
   const range = fc.record(
     {
       prefix: bytes,
@@ -84,7 +84,7 @@ test('scan requests decode to their inputs, with empty or absent bounds', () => 
       ],
     },
   );
-  fc.assert(
+  await fc.assert(
     fc.property(range, bytes, fc.nat(), (each, token, limit) => {
       expect(fromBinary(ScanRequestSchema, scanRequest(each, token, limit))).toEqual(
         create(ScanRequestSchema, { ...each, token, limit }),
@@ -93,8 +93,8 @@ test('scan requests decode to their inputs, with empty or absent bounds', () => 
   );
 });
 
-test('responses decode to their inputs', () => {
-  fc.assert(
+test('responses decode to their inputs', async () => {
+  await fc.assert(
     fc.property(bytes, version, fc.boolean(), (value, each, isThere) => {
       const of = { version: big(each) } as never;
       const got = toBinary(GetResponseSchema, create(GetResponseSchema, { found: true, value, ...(of as object) }));

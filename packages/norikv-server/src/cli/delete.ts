@@ -140,5 +140,5 @@ const deleteAll = async (client: NoriClient, range: KeyRange, progress: { delete
   // A cluster that has no quorum from the start is reported at once.
   const mayRetry = (error: unknown): boolean =>
     progress.deleted > 0 ? isTransient(error) : (error as NoriError).code === 'RESOURCE_EXHAUSTED';
-  for (let isDone = false; !isDone; ) isDone = await withRetries(attempt, systemClock, mayRetry);
+  for (let isDone = false; !isDone;) isDone = await withRetries(attempt, systemClock, mayRetry);
 };

@@ -92,7 +92,7 @@ export const singleLine = (text: string): string =>
 /** Loops over short writes. Node.js's stdout stream ignores a write that a full disk has truncated. */
 const writeFile = (data: string | Uint8Array): void => {
   const bytes = typeof data === 'string' ? Buffer.from(data) : data;
-  for (let at = 0; at < bytes.length; ) at += writeSync(STDOUT, bytes, at);
+  for (let at = 0; at < bytes.length;) at += writeSync(STDOUT, bytes, at);
 };
 
 /** Writes a line of JSON. */

@@ -64,7 +64,7 @@ describe('snapshots over REST', () => {
     const keys = [1, 2, 3, 4, 5].map((n) => `${format}:${n}`);
     await put('old', ...keys);
     let bodies = '';
-    for (let path = `/kv/?prefix=${format}:&limit=2${option}&format=${format}`; path; ) {
+    for (let path = `/kv/?prefix=${format}:&limit=2${option}&format=${format}`; path;) {
       await send('HEAD', path);
       const { body, headers } = await get(path);
       bodies += body;

@@ -89,7 +89,7 @@ const bundle = async (commit: string, sources: string, outdir: string): Promise<
     splitting: true,
     format: 'esm',
     platform: 'node',
-    target: 'node20',
+    target: 'node26',
     logLevel: 'error',
     plugins: [ownPackages(packages)],
   });

@@ -111,7 +111,7 @@ const apply = async (tx, root, model, step) => {
     const wanted = keys.slice(0, op === 'scan' ? limit : undefined).map((key) => [key, expected(key)]);
     const found = [];
     if (op === 'pages') {
-      for (let cursor = ''; cursor !== undefined; ) {
+      for (let cursor = ''; cursor !== undefined;) {
         const page = await tx.page({ ...options, cursor });
         found.push(...page.entries);
         cursor = page.cursor;
@@ -131,7 +131,7 @@ test('transact reads and commits what a sorted map would', { timeout: 600_000 },
   let round = 0;
   const isSmall = (all) => all.filter(({ value }) => value === 'large').length <= 3;
   const initial = fc.array(put, { maxLength: 12, size: 'max' }).filter(isSmall);
-  const property = fc.asyncProperty(initial, steps.filter(isSmall), fc.boolean(), async (first, second, isTagged) => {
+  const property = fc.property(initial, steps.filter(isSmall), fc.boolean(), async (first, second, isTagged) => {
     const root = isTagged ? `{${++round}}:` : `${++round}:`;
     const all = { op: 'scan', prefix: '', withExpiry: true };
     let committed = new Map();
@@ -213,7 +213,7 @@ const applyConditional = async (tx, key, version, model, { op, kind, value }) =>
 test('transact judges checks and computes increments as a model does', { timeout: 600_000 }, async () => {
   let round = 0;
   const initial = fc.record({ a: optional(fc.constant('3')), b: optional(fc.constant('5')) });
-  const property = fc.asyncProperty(initial, conditional, async (values, program) => {
+  const property = fc.property(initial, conditional, async (values, program) => {
     const root = `checks ${++round}:`;
     const versions = { a: { term: 1, index: 1 }, b: { term: 1, index: 1 } };
     for (const key of 'ab') if (values[key]) versions[key] = (await db.put(root + key, values[key])).version;

@@ -129,7 +129,7 @@ export class UpgradeFeatures {
     const batches = this.#client.watch({ initial: true })[Symbol.asyncIterator]();
     const next = async (): Promise<WatchBatch> => (await batches.next()).value!;
     const initial = new Set<string>();
-    for (let batch: WatchBatch | undefined; batch?.cursor === undefined; ) {
+    for (let batch: WatchBatch | undefined; batch?.cursor === undefined;) {
       batch = await next();
       for (const change of batch.changes) initial.add(describe(change));
     }
@@ -140,7 +140,7 @@ export class UpgradeFeatures {
     // A key's deletion follows all its other changes.
     await Promise.all(keys.map((key) => this.#client.delete(key)));
     const seen = new Map<string, string[]>();
-    for (let deleted = 0; deleted < keys.length; ) {
+    for (let deleted = 0; deleted < keys.length;) {
       for (const { kind, key, value } of (await next()).changes) {
         seen.set(text(key), [...(seen.get(text(key)) ?? []), kind === 'put' ? text(value) : kind]);
         if (kind === 'delete') deleted++;

@@ -132,7 +132,7 @@ export class Expiries {
     const feed = node.service!.watch({ ...query, expiries: true });
     await feed.next();
     node.setWrongClock(2 * LONG_TTL_MS);
-    for (const untilMs = clock.monotonic() + DRAIN_MS; awaited.size > 0; ) {
+    for (const untilMs = clock.monotonic() + DRAIN_MS; awaited.size > 0;) {
       if (clock.monotonic() > untilMs) throw new Error(`The restored ${[...awaited][0]} has no expiry event`);
       for (const { kind, key } of (await feed.next()).changes.filter(isLong)) {
         if (kind === 'expire' && awaited.delete(textOf(key))) this.#sim.count('expired after a restore');

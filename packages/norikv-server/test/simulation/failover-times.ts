@@ -24,7 +24,7 @@ const settle = async (sim: Simulation): Promise<void> => {
   await writeAll(sim, sim.nodes[0]!, false);
   await sim.eventually(120_000, () => placementProblem(sim));
   // Until the leaderships have returned to their preferred nodes.
-  for (let before = ''; before !== terms(sim); ) {
+  for (let before = ''; before !== terms(sim);) {
     before = terms(sim);
     await sim.pause(SETTLE_MS);
   }

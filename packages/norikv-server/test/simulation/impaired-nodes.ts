@@ -133,7 +133,7 @@ const diskSlowed = async (sim: Simulation, rng: Rng): Promise<void> => {
   const syncMs = rng.range(300, 600);
   sim.log(`each sync of ${slow[0]!.nodeId} takes ${syncMs} ms`);
   for (const node of slow) node.delaySyncs(syncMs);
-  for (const untilMs = sim.clock.monotonic() + DISK_MS; !slow.every(isImpaired) && sim.clock.monotonic() < untilMs; ) {
+  for (const untilMs = sim.clock.monotonic() + DISK_MS; !slow.every(isImpaired) && sim.clock.monotonic() < untilMs;) {
     writeAll(sim, sim.nodes[0]!, false).catch(() => {});
     await sim.pause(500);
   }

@@ -86,7 +86,7 @@ export class Locks {
 
   async #inTime<T>(waiting: Promise<T>): Promise<T> {
     const settled = waiting.then(() => true);
-    for (let healedMs = 0; !(await Promise.race([settled, this.#sim.pause(1000)])); ) {
+    for (let healedMs = 0; !(await Promise.race([settled, this.#sim.pause(1000)]));) {
       if (this.#sim.isOver) healedMs += 1000;
       if (healedMs > PROGRESS_MS) throw new Error('A waiter does not get the lock after healing');
     }

@@ -34,7 +34,7 @@ export const planOf = ({ profile, seed }: Run, baseMs: number): Plan => {
   const forMs = stretch * baseMs;
   const sequence = (ms: number, names: readonly FaultName[]): PlannedFault[] => {
     const planned: PlannedFault[] = [];
-    for (let left = ms; ; ) {
+    for (let left = ms; ;) {
       const afterMs = rng.range(50, PAUSE_MS_MAX);
       left -= afterMs;
       if (left < 0 && planned.length > 0) return planned;

@@ -35,7 +35,7 @@ const smaller = function* (plan: Plan): Generator<Plan> {
 export const shrink = async (plan: Plan, fails: (plan: Plan) => Promise<boolean>): Promise<Plan> => {
   let tries = 0;
   let least = plan;
-  for (let isSmaller = true; isSmaller; ) {
+  for (let isSmaller = true; isSmaller;) {
     isSmaller = false;
     for (const candidate of smaller(least)) {
       if (++tries > TRIES_MAX) return least;

@@ -81,7 +81,7 @@ export class UserChanges {
   }
 
   async #administer(rng: Rng): Promise<void> {
-    for (let count = 0; count < CHANGES_PER_ADMIN_MAX && !this.#sim.isOver; ) {
+    for (let count = 0; count < CHANGES_PER_ADMIN_MAX && !this.#sim.isOver;) {
       await this.#sim.pause(rng.range(10, 200));
       const acknowledged = this.#acknowledged;
       const listing = await this.#call(rng, ({ admin }) => admin.list());

@@ -211,7 +211,7 @@ const latePin =
     const late = stage.leaderOf(b);
     late.callDelayMs = (method) => (method === PEER_METHOD.snapshots ? delayMs : 0);
     const calls = [stage.snapshot()];
-    for (const untilMs = stage.sim.clock.monotonic() + 2 * delayMs; stage.sim.clock.monotonic() < untilMs; ) {
+    for (const untilMs = stage.sim.clock.monotonic() + 2 * delayMs; stage.sim.clock.monotonic() < untilMs;) {
       await stage.sim.pause(10);
       calls.push(...(await stage.putDuringScan([a, b, c])));
       await stage.put(b);

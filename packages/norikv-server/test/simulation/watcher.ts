@@ -94,7 +94,7 @@ export class Watcher {
   /** Takes batches without a stall or restart of its own. */
   async follow(forMs: number): Promise<void> {
     const { clock } = this.#sim;
-    for (const untilMs = clock.monotonic() + forMs; clock.monotonic() < untilMs; ) await this.#receive(false);
+    for (const untilMs = clock.monotonic() + forMs; clock.monotonic() < untilMs;) await this.#receive(false);
   }
 
   /** The open watch must catch up, and so must one that resumes from an old cursor. @throws Error otherwise */

@@ -150,7 +150,7 @@ export class DirectorySource implements EntrySource {
     const bound = isForward ? 'lower' : 'upper';
     const anchorRow = directory.anchorsBefore(this.range[bound]!) * ROWS_PER_ANCHOR;
     let low = Math.max(0, anchorRow - ROWS_PER_ANCHOR + 1);
-    for (let high = Math.min(anchorRow, rows.length); low < high; ) {
+    for (let high = Math.min(anchorRow, rows.length); low < high;) {
       const middle = (low + high) >>> 1;
       let row = middle;
       let lane = this.#laneAt(row);

@@ -165,7 +165,7 @@ function errorMessageIn(body: Buffer): string {
   // A status begins with its code (field 1, a varint) or its message (field 2), and neither tag is printable.
   if (body[0] !== 0x08 && body[0] !== 0x12) return /^\s*</.test(String(body)) ? '' : String(body);
   try {
-    for (const reader = new BinaryReader(body); reader.pos < reader.len; ) {
+    for (const reader = new BinaryReader(body); reader.pos < reader.len;) {
       const [field, type] = reader.tag();
       if (field === 2 && type === WireType.LengthDelimited) return reader.string();
       reader.skip(type);

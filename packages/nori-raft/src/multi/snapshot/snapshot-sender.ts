@@ -168,7 +168,7 @@ export class SnapshotSender {
       stream.isWhole = false;
       stream.window.reset();
       for await (const bytes of stream.source.read(stream.acked)) {
-        for (let at = 0; at < bytes.length; ) {
+        for (let at = 0; at < bytes.length;) {
           const chunk = bytes.subarray(at, at + this.#chunkBytes);
           await this.#untilMaySend(stream, chunk.length, isActive);
           if (!isActive()) return;

@@ -109,7 +109,7 @@ export function encodeRecord(outcomes: Outcomes): Uint8Array {
 
 /** The records up to the first one that is incomplete or damaged. */
 export function* decodeRecords(bytes: Uint8Array): Generator<Outcomes> {
-  for (let at = 0; at + HEADER_BYTES <= bytes.length; ) {
+  for (let at = 0; at + HEADER_BYTES <= bytes.length;) {
     const end = at + HEADER_BYTES + readU32LE(bytes, at);
     const body = bytes.subarray(at + HEADER_BYTES, end);
     const message = end <= bytes.length && crc32c(body) === readU32LE(bytes, at + 4) ? decodeMessage(body) : undefined;

@@ -63,7 +63,7 @@ async function writeChunks(file: File, chunks: Chunks): Promise<void> {
   let position = 0;
   let filled = 0;
   for await (const chunk of chunks) {
-    for (let at = 0; at < chunk.length; ) {
+    for (let at = 0; at < chunk.length;) {
       const part = chunk.subarray(at, at + CHUNK_BYTES - filled);
       buffer.set(part, filled);
       at += part.length;

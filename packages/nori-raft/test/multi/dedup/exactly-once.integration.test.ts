@@ -46,7 +46,7 @@ class DedupReplica {
 async function* recut(source: SnapshotSource, rng: Rng): AsyncGenerator<Uint8Array> {
   const bytes = await bytesOf(source, 0);
   const size = rng.pick([1, 3, 50, 10_000]);
-  for (let at = 0; at < bytes.length; ) {
+  for (let at = 0; at < bytes.length;) {
     const end = at + rng.int(size + 1);
     yield bytes.subarray(at, end);
     at = end;

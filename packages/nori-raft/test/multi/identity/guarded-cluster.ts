@@ -155,7 +155,7 @@ export class GuardedCluster {
 
   /** Repeats a request at the leader among `numbers` for `ms`. Returns whether it succeeded. */
   async atLeader(request: (group: RaftGroup) => Promise<unknown>, numbers = this.up, ms = 8000): Promise<boolean> {
-    for (const endMs = this.clock.monotonic() + ms; this.clock.monotonic() < endMs; ) {
+    for (const endMs = this.clock.monotonic() + ms; this.clock.monotonic() < endMs;) {
       const leader = numbers.map((n) => this.hosts[n].group).find(({ role }) => role === 'leader');
       const isDone = leader && (await this.settled(request(leader)).catch(() => false));
       await this.run(300);

@@ -30,7 +30,7 @@ export const buildChain = (
   const rank = (certificate: X509Certificate) => (notBeforeMs(certificate) <= nowMs ? notAfterMs(certificate) : 0);
   const ranked = [...trusted, ...presented].sort((a, b) => rank(b) - rank(a));
   const chain = [leaf];
-  for (let last = leaf; !isSelfSigned(last); ) {
+  for (let last = leaf; !isSelfSigned(last);) {
     const issuers = ranked.filter(
       (issuer) => issuer.subject === last.issuer && !isAmong(chain, issuer) && last.verify(issuer.publicKey),
     );

@@ -93,7 +93,7 @@ export async function* allPages(
   { operations, clock }: RouteContext,
   timeoutMs: number,
 ): AsyncGenerator<ScanPage> {
-  for (let { token } = query; !query.signal?.aborted; ) {
+  for (let { token } = query; !query.signal?.aborted;) {
     const page = await operations.scan({ ...query, token, deadlineMs: operations.deadline(timeoutMs) });
     yield page;
     token = page.nextToken;

@@ -18,11 +18,8 @@ const RECORD_BYTES_MAX = 16 * 1024;
 /** Forward secrecy and authenticated encryption only. The names with `TLS_` are those of TLS 1.3. */
 const CIPHERS =
   'TLS_AES_128_GCM_SHA256:TLS_AES_256_GCM_SHA384:TLS_CHACHA20_POLY1305_SHA256:ECDHE+AESGCM:ECDHE+CHACHA20';
-/**
- * With OpenSSL 3.0, a key exchange on P-384 triples the cost of a handshake, and Node.js clients get it if it is
- * allowed. Later versions keep their defaults, which include post-quantum groups.
- */
-const GROUPS = process.versions.openssl.startsWith('3.0.') ? 'X25519:P-256' : 'auto';
+/** In the order of preference. With OpenSSL's default, a TLS 1.2 client gets P-384, which triples a handshake's cost. */
+const GROUPS = 'X25519MLKEM768:X25519:P-256:P-384:P-521';
 const PROTOCOLS: Readonly<Record<PortName, string[]>> = {
   rpc: ['h2', 'http/1.1', 'http/1.0'],
   http: ['http/1.1', 'http/1.0'],

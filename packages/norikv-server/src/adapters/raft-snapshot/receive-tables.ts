@@ -83,7 +83,7 @@ export const verifyReceived = async (fs: FileSystem, path: string, group: GroupI
 const writeTable = async (fs: FileSystem, path: string, bytes: number, source: ChunkReader): Promise<void> => {
   const file = await fs.open(path, 'create');
   try {
-    for (let at = 0; at < bytes; ) {
+    for (let at = 0; at < bytes;) {
       const chunk = await source.atMost(bytes - at);
       await file.write([chunk], at);
       at += chunk.length;
@@ -121,7 +121,7 @@ class ChunkReader {
 
   async exactly(bytes: number): Promise<DataView> {
     const joined = new Uint8Array(bytes);
-    for (let at = 0; at < bytes; ) {
+    for (let at = 0; at < bytes;) {
       const piece = await this.atMost(bytes - at);
       joined.set(piece, at);
       at += piece.length;

@@ -28,7 +28,7 @@ const DISCARD_BYTES_MAX = 8 * LIMITS.requestBytesMax;
  */
 const discard = async (source: AsyncIterator<Uint8Array>): Promise<void> => {
   try {
-    for (let bytes = 0; bytes < DISCARD_BYTES_MAX; ) {
+    for (let bytes = 0; bytes < DISCARD_BYTES_MAX;) {
       const next = await source.next();
       if (next.done === true) return;
       bytes += next.value.length;
@@ -127,7 +127,7 @@ async function* limitEnvelopes(
   /** The size of the message with its prefix, or of the prefix until that has arrived. */
   let expected = MESSAGE_PREFIX_BYTES;
   for (let next = await source.next(); next.done !== true; next = await source.next()) {
-    for (let rest = next.value; rest.length > 0; ) {
+    for (let rest = next.value; rest.length > 0;) {
       const missing = expected - message.length;
       message.push(rest.subarray(0, missing), expected);
       rest = rest.subarray(missing);

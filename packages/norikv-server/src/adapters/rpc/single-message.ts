@@ -34,7 +34,8 @@ export class SingleMessage {
   /** Returns the message. @throws NodeError if it is missing or incomplete */
   take(): { readonly bytes: Uint8Array; readonly isCompressed: boolean } {
     if (this.#body.length === 0) throw wrongCount('The call sent no message');
-    if (!this.isWhole) throw invalid(`The call ended in the middle of its message, after ${this.#body.length} bytes`);
+    if (!this.isWhole)
+      throw new NodeError('INTERNAL', `The call ended in the middle of its message, after ${this.#body.length} bytes`);
     const body = this.#body.bytes;
     return { bytes: body.subarray(MESSAGE_PREFIX_BYTES), isCompressed: body[0] === COMPRESSED };
   }

@@ -169,7 +169,7 @@ export class LsmSplitCopy implements SplitCopy, StorageFollower {
     let last = this.#copiedTo;
     cursor.seek(ONLY_GROUP, Buffer.concat([last, Uint8Array.of(0)]));
     const hasEnded = (): boolean => !cursor.valid && !cursor.isSuspended;
-    for (let slices = 0; !hasEnded() && !this.#endsRange(slices, last !== this.#copiedTo); ) {
+    for (let slices = 0; !hasEnded() && !this.#endsRange(slices, last !== this.#copiedTo);) {
       const busySinceMs = this.#loopBusyMs();
       const sliceBytes = Math.max(SLICE_BYTES, Math.min(this.#owedBytes, SLICE_GROWTH_MAX * SLICE_BYTES));
       this.#owedBytes = Math.max(0, this.#owedBytes - sliceBytes);

@@ -105,7 +105,7 @@ export class ExternalSort {
     for (let at = 1; at < run.length; at++) {
       const block = new Uint8Array(run[at]! - run[at - 1]!);
       if (this.#file.readSync(block, run[at - 1]!) < block.length) throw new Error(`${this.#file.path} is truncated`);
-      for (const from = new ByteReader(block); from.remaining > 0; ) {
+      for (const from = new ByteReader(block); from.remaining > 0;) {
         const key = from.blob();
         yield { key, text: keyText(key), data: from.blob() };
       }

@@ -30,7 +30,7 @@ export const surveyCluster = async (source: BackupSource): Promise<ClusterSurvey
       failures.set(nodeId, error);
     }
   };
-  for (let unasked = layout.members; unasked.length > 0; ) {
+  for (let unasked = layout.members; unasked.length > 0;) {
     await Promise.all(unasked.map(ask));
     const placed = new Set(
       [...newestOf(survivors).values()].flatMap(({ placement }) => [...placement.values()].flat()),

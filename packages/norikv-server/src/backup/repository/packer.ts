@@ -47,7 +47,7 @@ export class Packer {
 
   /** Copies `bytes`, and appends their pieces to `stream`. The pieces are complete after {@link flush}. */
   async append(stream: Piece[], bytes: Uint8Array): Promise<void> {
-    for (let at = 0; at < bytes.length; ) {
+    for (let at = 0; at < bytes.length;) {
       if (this.#failure !== undefined) throw this.#failure.error;
       if (this.#open === undefined && this.#uploads.size >= BUFFERS_MAX) await Promise.race(this.#uploads);
       else at += this.#copy(stream, bytes.subarray(at));

@@ -31,7 +31,7 @@ export const writeIndexes = async (
   };
   for (const [group, chain] of chains) {
     indexes.set(group, chain.index);
-    for (let { snapshot, log } = chain; snapshot.length + log.length > 0; ) {
+    for (let { snapshot, log } = chain; snapshot.length + log.length > 0;) {
       const part = { snapshot: snapshot.slice(0, room), log: log.slice(0, Math.max(0, room - snapshot.length)) };
       batch.set(group, { ...part, index: indexes.get(group) });
       snapshot = snapshot.slice(part.snapshot.length);

@@ -91,7 +91,7 @@ const measureTable = async (options: MeasureOptions, table: SSTableReader, targe
   const compression = table.properties.savedBytes > 0 ? 'lz4' : options.compression;
   const cursor = table.cursor();
   let bytes = 0;
-  for (cursor.first(); cursor.valid; ) {
+  for (cursor.first(); cursor.valid;) {
     const byTarget = new Map<GroupId, Entry[]>();
     for (let batchBytes = 0; cursor.valid && batchBytes < BATCH_BYTES; cursor.next()) {
       const target = targetOf(cursor.key.subarray(GROUP_BYTES));

@@ -43,7 +43,7 @@ async function* readRuns(
   ranges: readonly LogRange[],
   refused: Map<GroupId, Refusal>,
 ): AsyncGenerator<readonly EntryRun[]> {
-  for (let unread = ranges, emptyReads = 0; unread.length > 0; ) {
+  for (let unread = ranges, emptyReads = 0; unread.length > 0;) {
     const batch = unread.slice(0, RANGES_PER_READ);
     const slices = await session.readLogs(nodeId, batch);
     const runs: EntryRun[] = [];
@@ -88,7 +88,7 @@ async function* readChunks(
   group: GroupId,
   position: LogPosition,
 ): AsyncGenerator<Uint8Array> {
-  for (let offset = 0; ; ) {
+  for (let offset = 0; ;) {
     const chunk = await session.readSnapshot(nodeId, { group, position, offset });
     if (chunk === undefined) {
       throw new NodeError(
@@ -122,7 +122,7 @@ async function* gather(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<readon
 
 /** Requests each item before it yields the previous one. */
 async function* prefetchNext<T>(items: AsyncIterator<T>): AsyncGenerator<T> {
-  for (let next = items.next(); ; ) {
+  for (let next = items.next(); ;) {
     const item = await next;
     if (item.done) return;
     next = items.next();

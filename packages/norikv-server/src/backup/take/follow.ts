@@ -72,7 +72,7 @@ class Follower {
   async run(): Promise<void> {
     const { clock, intervalMs, signal } = this.#options;
     try {
-      for (let failures = 0; ; ) {
+      for (let failures = 0; ;) {
         this.#crash.signal.throwIfAborted();
         const startedMs = clock.monotonic();
         failures = (await this.#attempt(startedMs)) ? 0 : failures + 1;

@@ -78,7 +78,7 @@ export class Salvage {
   async *rows(prefix: Uint8Array): AsyncGenerator<KeyRow> {
     const end = prefixEnd(prefix);
     for (const plan of planSalvage(this.#survey)) {
-      for (let start: Uint8Array | undefined = prefix; start !== undefined && isBefore(start, end); ) {
+      for (let start: Uint8Array | undefined = prefix; start !== undefined && isBefore(start, end);) {
         const part: Part = await this.#readPart(plan, { start, end });
         if (part.gaps.some(({ kind }) => kind === 'outdated') && this.#clock.monotonic() < this.#settledMs) {
           await sleep(this.#clock, RETRY_MS);

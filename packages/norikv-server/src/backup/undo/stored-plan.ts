@@ -59,7 +59,7 @@ export const readPlan = async (
   for await (const { kind, data } of journal.records()) {
     count++;
     scratch.environment.signal?.throwIfAborted();
-    for (const from = new ByteReader(data); from.remaining > 0; ) {
+    for (const from = new ByteReader(data); from.remaining > 0;) {
       const start = data.length - from.remaining;
       const { key } = kind === 'steps' ? readStep(from) : readProgress(from);
       to.reset();

@@ -94,7 +94,7 @@ const offerTargets = async (nodes: number, options: TargetsOptions): Promise<Tar
   const workers = Array.from({ length: threads }, () => new Worker(script, { workerData: flags }));
   // An inbox throws its thread's error.
   const inboxes = workers.map((worker) => on(worker, 'message'));
-  const receive = <T>(): Promise<T[]> => Promise.all(inboxes.map(async (inbox) => (await inbox.next()).value[0]));
+  const receive = <T>(): Promise<T[]> => Promise.all(inboxes.map(async (inbox) => (await inbox.next()).value![0]));
   try {
     await receive<'connected'>();
     const results: TargetResult[] = [];

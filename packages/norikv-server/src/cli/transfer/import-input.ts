@@ -19,7 +19,7 @@ const SPOOL_COUNTER = Buffer.alloc(16);
  */
 async function* chunksOf(file: FileHandle, length?: number): AsyncGenerator<Uint8Array> {
   const buffer = Buffer.allocUnsafe(READ_BYTES);
-  for (let at = 0; at !== length; ) {
+  for (let at = 0; at !== length;) {
     const wanted = Math.min(READ_BYTES, (length ?? Number.POSITIVE_INFINITY) - at);
     const { bytesRead } = await file.read(buffer, 0, wanted, length === undefined ? null : at);
     if (bytesRead === 0) return;

@@ -92,7 +92,7 @@ export class HistoryRetention {
   async #oldestTimeMs({ group, after, count }: Retained): Promise<number | undefined> {
     if (this.#oldest?.group === group && this.#oldest.after === after) return this.#oldest.timeMs;
     const last = after + Math.min(count, PROBE_ENTRIES_MAX);
-    for (let next = after + 1; next <= last; ) {
+    for (let next = after + 1; next <= last;) {
       const entries = await this.#deps.logHistory().read(group, next, last, PROBE_BYTES_MAX);
       if (entries === undefined) return this.#oldest?.timeMs;
       const timed = entries.find(({ data }) => data.length > 0);
@@ -111,7 +111,7 @@ export class HistoryRetention {
     if (applied === undefined || log.termAt(group, applied) === undefined) return undefined;
     // The log knows the terms from the entry before its first one on.
     let low = 0;
-    for (let high = applied; low < high; ) {
+    for (let high = applied; low < high;) {
       const middle = Math.floor((low + high) / 2);
       if (log.termAt(group, middle) === undefined) low = middle + 1;
       else high = middle;

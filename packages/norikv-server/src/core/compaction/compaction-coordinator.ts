@@ -88,7 +88,7 @@ export class CompactionCoordinator {
         (error: unknown) => (asNodeError(error).code === 'ALREADY_EXISTS' ? Promise.reject(error) : false),
       );
     const members = this.#reachable();
-    for (let isFirst = true; isFirst && members.length > 0; ) isFirst = !(await reserve(members.shift()!));
+    for (let isFirst = true; isFirst && members.length > 0;) isFirst = !(await reserve(members.shift()!));
     await Promise.all(members.map(reserve));
   }
 

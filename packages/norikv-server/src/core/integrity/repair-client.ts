@@ -121,7 +121,7 @@ export class RepairClient {
     const reads: Promise<Uint8Array>[] = [];
     const window = new ReadWindow(READS_IN_FLIGHT.min * REPAIR_READ_BYTES, READS_IN_FLIGHT.max * REPAIR_READ_BYTES);
     const timeoutMs = this.#readTimeoutsMs.get(nodeId) ?? READ_TIMEOUT_MS;
-    for (let offset = 0; ; ) {
+    for (let offset = 0; ;) {
       for (; reads.length * REPAIR_READ_BYTES < window.bytes; offset += REPAIR_READ_BYTES) {
         const sentMs = this.#clock.monotonic();
         // The source's rate limit never delays the first read, whose time therefore says nothing.

@@ -79,7 +79,7 @@ export class Scrubber {
   async #run(): Promise<void> {
     const { clock, logger, intervalMs = INTERVAL_MS_DEFAULT } = this.#deps;
     const { signal } = this.#closer;
-    for (let dueMs = 0; !signal.aborted; ) {
+    for (let dueMs = 0; !signal.aborted;) {
       try {
         await sleep(clock, Math.max(REST_MS, dueMs), signal);
         const startedMs = clock.monotonic();

@@ -143,7 +143,7 @@ export class PinnedState {
 
   #countBelow(key: Uint8Array, { orEqual }: { readonly orEqual: boolean }): number {
     let low = 0;
-    for (let high = this.#overlay.length; low < high; ) {
+    for (let high = this.#overlay.length; low < high;) {
       const middle = (low + high) >>> 1;
       const order = compareKeys(this.#overlay[middle]!.key, key);
       if (order < 0 || (orEqual && order === 0)) low = middle + 1;

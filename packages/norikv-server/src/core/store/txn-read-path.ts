@@ -245,7 +245,7 @@ export class TxnReadPath {
     const read = async ({ position, key, needsValue }: Lookup): Promise<void> =>
       snapshot.set(position, live(await pinned.read(group, key), appliedMs), needsValue);
     try {
-      for (let next = 0; next < lookups.length; ) {
+      for (let next = 0; next < lookups.length;) {
         while (sizes.pause !== undefined) await sizes.pause;
         if (waiting.hasFailed || snapshot.isTooLarge) return;
         const count = Math.min(PINNED_READS_MAX, Math.ceil(LIMITS.txnReadBytesMax / sizes.expectedBytes));

@@ -86,7 +86,7 @@ export class EvictedOutcomes {
       const outcome = applied.get(sequence);
       if (applied.delete(sequence)) this.#charge(client, -bytesOf(outcome));
     };
-    if (floor - client.floor < applied.size) for (let sequence = client.floor; sequence < floor; ) drop(sequence++);
+    if (floor - client.floor < applied.size) for (let sequence = client.floor; sequence < floor;) drop(sequence++);
     else for (const sequence of applied.keys()) if (sequence < floor) drop(sequence);
     client.floor = floor;
   }

@@ -22,8 +22,8 @@ const entry = fc.record({
   expiresAtMs: fc.oneof(fc.constantFrom(0, undefined), fc.maxSafeNat()),
 });
 
-test('writes the same JSON as bytesField and JSON.stringify, for any bytes', () => {
-  fc.assert(
+test('writes the same JSON as bytesField and JSON.stringify, for any bytes', async () => {
+  await fc.assert(
     fc.property(fc.array(fc.tuple(entry, fc.boolean()), { maxLength: 5 }), (entries) => {
       const out = new EntryWriter();
       let expected = '';

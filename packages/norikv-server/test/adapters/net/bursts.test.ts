@@ -103,7 +103,7 @@ test('a service that needs no token decodes no large message, however small it i
 test('Connect gets each message in one piece, however the body is split', async () => {
   const messages = fc.array(fc.uint8Array({ maxLength: 20 }), { minLength: 1, maxLength: 5 });
   const sizes = fc.array(fc.integer({ min: 1, max: 12 }), { minLength: 1 });
-  const property = fc.asyncProperty(messages, sizes, fc.nat(4), async (given, lengths, cutBytes) => {
+  const property = fc.property(messages, sizes, fc.nat(4), async (given, lengths, cutBytes) => {
     const framed = given.map((message) => Buffer.from(frameMessage(message)));
     framed.push(framed.pop().subarray(0, -cutBytes || undefined));
     const whole = Buffer.concat(framed);

@@ -26,9 +26,9 @@ beforeEach(() => {
   busyShare = 0;
   loop = { active: 0, idle: 0 };
   setInterval(() => {
-    loop.active += 1000 * busyShare;
-    loop.idle += 1000 * (1 - busyShare);
-  }, 1000);
+    loop.active += 100 * busyShare;
+    loop.idle += 100 * (1 - busyShare);
+  }, 100);
   vi.spyOn(performance, 'eventLoopUtilization').mockImplementation((start = { active: 0, idle: 0 }) => {
     const [active, idle] = [loop.active - start.active, loop.idle - start.idle];
     return { active, idle, utilization: active / (active + idle) };

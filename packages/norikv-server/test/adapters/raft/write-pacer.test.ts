@@ -44,7 +44,7 @@ class Model {
     const perStep = (MIB * STEP_MS) / 1000;
     let written = 0;
     // Like the proposal queue, request allowances until nothing is left or the pacer holds the write.
-    for (let left = Math.round(this.demand * perStep); left > 0; ) {
+    for (let left = Math.round(this.demand * perStep); left > 0;) {
       const bytes = Math.min(left, Math.ceil(this.pacer.allowance(GROUP, 0)));
       if (bytes <= 0) break;
       this.pacer.spend(GROUP, bytes);

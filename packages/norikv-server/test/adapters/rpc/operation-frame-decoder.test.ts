@@ -39,8 +39,8 @@ const frames = fc.record({
 });
 
 describe('the decoder of operation frames', () => {
-  test('reads what protobuf-es writes', () => {
-    fc.assert(
+  test('reads what protobuf-es writes', async () => {
+    await fc.assert(
       fc.property(frames, (frame) => {
         expect(decode(toBinary(OperationFrameSchema, create(OperationFrameSchema, frame)))).toEqual(frame);
       }),
@@ -101,8 +101,8 @@ describe('the decoder of operation frames', () => {
     expect(() => decode(new Uint8Array(message))).toThrow(expected);
   });
 
-  test('never fails in another way, whatever the bytes', () => {
-    fc.assert(
+  test('never fails in another way, whatever the bytes', async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 300 }), (message) => {
         try {
           decode(message);

@@ -55,7 +55,7 @@ test('return their page, alongside other rows', async () => {
   expect(server.node.scans[0]!.deadlineMs).toBeLessThanOrEqual(server.clock.monotonic() + 10_000);
 });
 
-test('decode every field of the schema as protobuf-es does', () => {
+test('decode every field of the schema as protobuf-es does', async () => {
   const fields = ScanRequestSchema.fields.map(({ localName, scalar }) => {
     return [
       localName,
@@ -63,7 +63,7 @@ test('decode every field of the schema as protobuf-es does', () => {
     ];
   });
   const unknownField = [0xa0, 0x06, 1];
-  fc.assert(
+  await fc.assert(
     fc.property(fc.record(Object.fromEntries(fields), { requiredKeys: [] }), (init) => {
       const { $typeName: _, ...expected } = fromBinary(ScanRequestSchema, request(init));
       expect(decodeScanRequest(Uint8Array.of(...unknownField, ...request(init)))).toEqual(expected);

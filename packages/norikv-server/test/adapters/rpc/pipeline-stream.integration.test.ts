@@ -302,7 +302,7 @@ describe('a pipeline stream', () => {
     }
     await until(() => server.node.deadlines.length > 32);
     const settled = async (): Promise<number> => {
-      for (let before = -1; ; ) {
+      for (let before = -1; ;) {
         const now = server.node.deadlines.length;
         if (now === before) return now;
         before = now;

@@ -36,10 +36,10 @@ const rows = fc.array(
   { maxLength: 600 },
 );
 
-test('a directly encoded frame decodes to the equivalent message', () => {
+test('a directly encoded frame decodes to the equivalent message', async () => {
   const columns = new ResultColumns();
   const buffers = new MessageBuffers();
-  fc.assert(
+  await fc.assert(
     fc.property(rows, (all) => {
       columns.clear();
       for (const row of all) {

@@ -151,7 +151,7 @@ test.each([
     '3',
     /16777216 bytes: the limit is 2097152/,
   ],
-  ['cut off', 'identity', [frameMessage(get('a')).subarray(0, 6)], '3', /middle of its message/],
+  ['cut off', 'identity', [frameMessage(get('a')).subarray(0, 6)], '13', /middle of its message/],
   ['missing', 'identity', [], '12', /no message/],
   ['two', 'identity', [frameMessage(get('a')), frameMessage(get('b'))], '12', /more than one message/],
   ['no gRPC', 'identity', [utf8('GET / HTTP/1.1')], '3', /cannot begin with byte 71/],
@@ -185,7 +185,7 @@ describe('the fast path agrees with connect-node', () => {
     ['compression without an encoding', 'Get', [compressed(get('a'))], {}, '13', undefined],
     ['no message', 'Get', [], {}, '12', undefined],
     ['two messages', 'Get', [key, key], {}, '12', undefined],
-    ['half a message', 'Get', [key.subarray(0, 7)], {}, '3', undefined],
+    ['half a message', 'Get', [key.subarray(0, 7)], {}, '13', undefined],
     ['too many rows', 'Batch', [frameMessage(largeFrame)], {}, '3', undefined],
     ...['Get', 'Put', 'Delete', 'Scan', 'Batch'].map(
       (method) => ['bad protobuf', method, [broken], {}, '13', undefined] as const,

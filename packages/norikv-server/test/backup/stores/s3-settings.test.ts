@@ -46,7 +46,7 @@ describe('parseS3Settings', () => {
     expect(parse).not.toThrow(/hidden/);
   });
 
-  test('never lets a URL change the host or leave its bucket', () => {
+  test('never lets a URL change the host or leave its bucket', async () => {
     const text = fc.string({ unit: fc.constantFrom(...'abc./:@?#%\\ é\n') });
     const property = fc.property(text, text, (bucket, rest) => {
       try {
@@ -57,7 +57,7 @@ describe('parseS3Settings', () => {
         if (!(error instanceof ConfigError)) throw error;
       }
     });
-    fc.assert(property, { seed, numRuns: 500 });
+    await fc.assert(property, { seed, numRuns: 500 });
   });
 });
 
@@ -83,8 +83,8 @@ describe('S3 documents', () => {
     }
   });
 
-  test('finds no error code in arbitrary bytes', () => {
+  test('finds no error code in arbitrary bytes', async () => {
     const property = fc.property(fc.uint8Array(), (body) => parseError(body).code === '');
-    fc.assert(property, { seed });
+    await fc.assert(property, { seed });
   });
 });

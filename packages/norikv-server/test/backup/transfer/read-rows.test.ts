@@ -29,7 +29,7 @@ const outcomeOf = (chunks: Iterable<Uint8Array>): Promise<ImportRow[] | string> 
   });
 
 function* split(bytes: Uint8Array, size: () => number): Generator<Uint8Array> {
-  for (let at = 0; at < bytes.length; ) {
+  for (let at = 0; at < bytes.length;) {
     const chunk = bytes.subarray(at, at + size());
     at += chunk.length;
     yield chunk;

@@ -99,7 +99,7 @@ const gather = async (scripts: Readonly<Record<string, Script>>, deadlineInMs = 
   }
 };
 
-test('part requests and responses round-trip', () => {
+test('part requests and responses round-trip', async () => {
   const bytes = fc.uint8Array({ minLength: 1, maxLength: 20 });
   const set = fc.uint8Array({ minLength: 4, maxLength: 4 }).map((bits) => new GroupSet(bits));
   const request: fc.Arbitrary<PartRequest> = fc.record({
@@ -119,7 +119,7 @@ test('part requests and responses round-trip', () => {
   const version = fc.record({ term: fc.maxSafeNat(), index: fc.maxSafeNat() });
   const entries = fc.array(fc.record({ key: bytes, value: fc.uint8Array({ maxLength: 50 }), version }));
   const part = fc.record({ served: set, blank: set, resume: fc.option(bytes, { nil: undefined }), entries });
-  fc.assert(
+  await fc.assert(
     fc.property(request, part, (asked, answered) => {
       expect(decodePartRequest(encodePartRequest(asked))).toEqual(asked);
       const delegated = { ...asked, isShare: true, indexes: [{ group: asGroupId(3), index: 9, timeMs: 2 ** 41 }] };
@@ -134,8 +134,8 @@ test('part requests and responses round-trip', () => {
   );
 });
 
-test('a group set iterates over its members in order', () => {
-  fc.assert(
+test('a group set iterates over its members in order', async () => {
+  await fc.assert(
     fc.property(fc.uniqueArray(fc.integer({ min: 1, max: 1024 })), (numbers) => {
       const set = GroupSet.ofSize(1024);
       for (const number of numbers) set.add(asGroupId(number));

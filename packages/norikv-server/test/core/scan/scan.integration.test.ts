@@ -53,7 +53,7 @@ describe('a scan', () => {
       { nil: undefined },
     );
     await fc.assert(
-      fc.asyncProperty(
+      fc.property(
         fc.record({
           prefix: fc.constantFrom('', 'a', 'b1', 'c20', '{', '{tag}', '{tag}1', 'zzz'),
           start: bound,

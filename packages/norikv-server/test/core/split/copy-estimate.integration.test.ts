@@ -28,7 +28,7 @@ const open = async (valueAt, count, { clock = systemClock, loopBusyMs = () => 0,
     { ...sizes, fs, clock, meter: noopMeter, dir: '/tables', snapshotsDir: '/snapshots' },
     COPY_HOOKS,
   );
-  for (let i = 0; i < count; ) {
+  for (let i = 0; i < count;) {
     for (const end = i + count / 4; i < end; i++) storage.stagePut(ONLY_GROUP, keyAt(i), valueAt(i), 1, i, 0);
     storage.commit();
     await storage.flush();

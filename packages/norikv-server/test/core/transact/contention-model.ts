@@ -42,7 +42,7 @@ export const contend = async ({ calls, connections, roundTripMs, pool, countsRun
     return isApplied;
   };
   const transact = async () => {
-    for (let run = 1; clock.monotonic() < deadlineMs; ) {
+    for (let run = 1; clock.monotonic() < deadlineMs;) {
       const view = await request(() => open(run));
       if (view.retryAfterMs === undefined) {
         totals.runs++;

@@ -27,14 +27,14 @@ test.each([
   expect(groupsOf({ start: utf8(start), end: utf8(end) }, router, ALL)).toEqual(groups);
 });
 
-test('ranges without overlaps have each key once, in a range that had it', () => {
+test('ranges without overlaps have each key once, in a range that had it', async () => {
   const bound = fc.constantFrom('', 'b', 'c', 'd', 'e');
   const ranges = fc.array(fc.record({ start: bound.map(utf8), end: bound.map(utf8) }), { maxLength: 5 });
   const positionsOf = (key, all) =>
     all.flatMap(({ start, end }, at) =>
       Buffer.compare(start, key) <= 0 && (end.length === 0 || Buffer.compare(key, end) < 0) ? [at] : [],
     );
-  fc.assert(
+  await fc.assert(
     fc.property(ranges, (given) => {
       for (const key of [...'\0abcdef'].map(utf8)) {
         const [before, after] = [positionsOf(key, given), positionsOf(key, withoutOverlaps(given))];

@@ -36,10 +36,10 @@ test('reads the cursors with times that applications have stored', () => {
   expect([encodeCursor(stored), decodeCursor(golden)]).toEqual([golden, stored]);
 });
 
-test('round-trips with times', () => {
+test('round-trips with times', async () => {
   const timeMs = fc.option(fc.integer({ min: 1, max: 2 ** 50 }), { nil: undefined });
   const timed = fc.array(fc.record({ term: fc.nat(), index: fc.maxSafeNat(), timeMs }));
-  fc.assert(
+  await fc.assert(
     fc.property(cursor, timed, (each, positions) => {
       expect(decodeCursor(encodeCursor({ ...each, positions }))).toEqual({ ...each, positions });
     }),
@@ -55,12 +55,14 @@ test('a cursor of 1,024 long logs, last written months apart, leaves room in an 
   expect(encodeCursor({ clusterId: new Uint8Array(16), rangesHash: 0, positions }).length).toBeLessThan(14_000);
 });
 
-test('round-trips, also with surrounding white space', () => {
-  fc.assert(fc.property(cursor, (each) => void expect(decodeCursor(`\ufeff ${encodeCursor(each)}\r\n`)).toEqual(each)));
+test('round-trips, also with surrounding white space', async () => {
+  await fc.assert(
+    fc.property(cursor, (each) => void expect(decodeCursor(`\ufeff ${encodeCursor(each)}\r\n`)).toEqual(each)),
+  );
 });
 
-test('rejects a cursor that is cut, or has a character changed or added', () => {
-  fc.assert(
+test('rejects a cursor that is cut, or has a character changed or added', async () => {
+  await fc.assert(
     fc.property(cursor, fc.nat(), fc.constantFrom(...'Aa0_-+/="é'), (each, offset, character) => {
       const text = encodeCursor(each);
       const at = offset % text.length;
@@ -73,8 +75,8 @@ test('rejects a cursor that is cut, or has a character changed or added', () => 
   );
 });
 
-test('accepts arbitrary bytes with a valid checksum, or rejects them as invalid', () => {
-  fc.assert(
+test('accepts arbitrary bytes with a valid checksum, or rejects them as invalid', async () => {
+  await fc.assert(
     fc.property(fc.nat(2), fc.uint8Array({ maxLength: 40, size: 'max' }), (format, rest) => {
       const bytes = Buffer.from([format, ...rest, 0, 0, 0, 0]);
       bytes.writeUInt32LE(crc32c(bytes.subarray(0, -4)), bytes.length - 4);

@@ -239,10 +239,10 @@ test('random commands give the same state after encoding and after a snapshot at
   }
 });
 
-test('damaged bytes give a RangeError, never a hang', () => {
+test('damaged bytes give a RangeError, never a hang', async () => {
   const state = formed().encode();
   const command = encodeMetaCommand({ type: 'join', node: node('n4') });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.boolean(), fc.nat(), fc.nat(255), fc.nat(), (isState, at, byte, cut) => {
       const bytes = (isState ? state : command).slice();
       bytes[at % bytes.length] = byte;

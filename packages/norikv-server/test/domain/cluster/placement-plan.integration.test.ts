@@ -80,15 +80,17 @@ const expectEven = (sim: Simulation): void => {
   expect(leads).toBeLessThanOrEqual(1);
 };
 
-const anyChoice = fc.infiniteStream(fc.nat()).map((stream) => (count: number) => stream.next().value % count);
+const anyChoice = fc
+  .iterator(fc.nat(), { minLength: Number.POSITIVE_INFINITY })
+  .map((stream) => (count: number) => stream.next().value % count);
 
 describe('the placement plan', () => {
   test('leaves a balanced cluster unchanged', () => {
     for (let nodes = 1; nodes <= 9; nodes++) expect(new Simulation(nodes, Math.min(3, nodes)).plan()).toEqual([]);
   });
 
-  test('re-replicates the groups of a node that is gone, and balances the leaders', () => {
-    fc.assert(
+  test('re-replicates the groups of a node that is gone, and balances the leaders', async () => {
+    await fc.assert(
       fc.property(fc.integer({ min: 4, max: 9 }), fc.nat(), anyChoice, (nodes, which, choose) => {
         const sim = new Simulation(nodes);
         const lost = `n${(which % nodes) + 1}`;
@@ -122,8 +124,8 @@ describe('the placement plan', () => {
     }
   });
 
-  test('gives new nodes their share with few extra moves', () => {
-    fc.assert(
+  test('gives new nodes their share with few extra moves', async () => {
+    await fc.assert(
       fc.property(fc.integer({ min: 3, max: 7 }), fc.integer({ min: 1, max: 3 }), anyChoice, (nodes, more, choose) => {
         const sim = new Simulation(nodes);
         for (const id of names(more, nodes + 1)) sim.do({ type: 'join', node: describeNode(id) });
@@ -135,8 +137,8 @@ describe('the placement plan', () => {
     );
   });
 
-  test('drains a decommissioned node and then removes it', () => {
-    fc.assert(
+  test('drains a decommissioned node and then removes it', async () => {
+    await fc.assert(
       fc.property(fc.integer({ min: 4, max: 9 }), fc.nat(), anyChoice, (nodes, which, choose) => {
         const sim = new Simulation(nodes);
         const id = `n${(which % nodes) + 1}`;
@@ -191,8 +193,8 @@ describe('the placement plan', () => {
     expect(alone.plan()).toEqual([]);
   });
 
-  test('replaces two nodes that are gone once both are decommissioned, in groups with a quorum', () => {
-    fc.assert(
+  test('replaces two nodes that are gone once both are decommissioned, in groups with a quorum', async () => {
+    await fc.assert(
       fc.property(fc.integer({ min: 5, max: 9 }), anyChoice, (nodes, choose) => {
         const sim = new Simulation(nodes);
         const lost = ['n1', 'n2'];

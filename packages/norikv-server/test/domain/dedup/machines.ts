@@ -47,7 +47,7 @@ export const restarted = (machine: GroupStateMachine): GroupStateMachine =>
   GroupStateMachine.fromAppliedState(machine.group, stateOf(machine), machine.inherited);
 
 export const frozenBytes = (table): Uint8Array => {
-  for (const slices = table.freeze(); ; ) {
+  for (const slices = table.freeze(); ;) {
     const { done, value } = slices.next();
     if (done) return value;
   }

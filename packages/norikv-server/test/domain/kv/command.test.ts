@@ -33,8 +33,8 @@ const decode = (reader: ByteReader): Command[] => {
 };
 
 describe('log entry bodies', () => {
-  test('round-trip', () => {
-    fc.assert(
+  test('round-trip', async () => {
+    await fc.assert(
       fc.property(fc.array(command, { maxLength: 8 }), fc.constantFrom(1, 2), (commands, format) => {
         const writer = new ByteWriter(16);
         encodeCommands(commands, writer, format);
@@ -50,10 +50,10 @@ describe('log entry bodies', () => {
     );
   });
 
-  test('round-trip with a sweep and a put that keeps the expiry, and throw when truncated', () => {
+  test('round-trip with a sweep and a put that keeps the expiry, and throw when truncated', async () => {
     const bytes = fc.uint8Array({ maxLength: 8 });
     const sweeps = fc.record({ horizonMs: count, keys: fc.array(bytes, { maxLength: 4 }) });
-    fc.assert(
+    await fc.assert(
       fc.property(sweeps, bytes, bytes, (sweep, key, value) => {
         const txn = { checks: [], reads: [], writes: [{ kind: 'put', key, value, ttlMs: 0, keepTtl: true }] };
         const commands = [
@@ -71,8 +71,8 @@ describe('log entry bodies', () => {
     );
   });
 
-  test('decode from arbitrary bytes to commands or a RangeError', () => {
-    fc.assert(
+  test('decode from arbitrary bytes to commands or a RangeError', async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 200 }), fc.boolean(), (bytes, plausible) => {
         if (plausible && bytes.length > 0) bytes[0] = 1;
         try {

@@ -69,8 +69,8 @@ const decodeEntry = (bytes: Uint8Array) => {
 const forwardedOf = (each: Txn) =>
   ({ timeoutMs: 5, operation: { kind: 'txn', txn: each, identity: each.writes[0] && IDENTITY } }) as const;
 
-test('transactions and results round-trip through entries and forwarded calls', () => {
-  fc.assert(
+test('transactions and results round-trip through entries and forwarded calls', async () => {
+  await fc.assert(
     fc.property(txn, result, (each, response) => {
       const commands = [{ identity: IDENTITY, operations: [], txn: each }];
       expect(decodeEntry(encodeEntry(each))).toEqual({ format: 3, commands });
@@ -82,8 +82,8 @@ test('transactions and results round-trip through entries and forwarded calls', 
   );
 });
 
-test('truncated bytes throw a RangeError, and altered ones throw nothing else', () => {
-  fc.assert(
+test('truncated bytes throw a RangeError, and altered ones throw nothing else', async () => {
+  await fc.assert(
     fc.property(txn, result, fc.nat(), fc.nat(255), (each, response, position, byte) => {
       for (const [bytes, decode] of [
         [encodeEntry(each), decodeEntry],
@@ -118,9 +118,9 @@ test('an entry of format 3 has the bytes of docs/formats/log-entry.md', () => {
   expect(Buffer.from(encodeEntry(all)).toString('hex')).toBe(golden.join('').replaceAll(' ', ''));
 });
 
-test('a counter is an optional minus and up to 20 digits, within 64 bits', () => {
+test('a counter is an optional minus and up to 20 digits, within 64 bits', async () => {
   const parse = (text: string) => parseCounter(Buffer.from(text));
-  fc.assert(fc.property(int64, (value) => parseCounter(counterText(value)) === value));
+  await fc.assert(fc.property(int64, (value) => parseCounter(counterText(value)) === value));
   expect(['-0', '007', '-9223372036854775808', `${'0'.repeat(19)}1`].map(parse)).toEqual([0n, 7n, -(2n ** 63n), 1n]);
   const others = ['', '-', '+1', ' 1', '1\n', '1.0', '1e3', '0x1', '--1', '١', '9223372036854775808', '0'.repeat(21)];
   expect(others.map(parse)).toEqual(others.map(() => undefined));

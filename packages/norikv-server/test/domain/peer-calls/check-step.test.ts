@@ -37,8 +37,8 @@ test('steps and reports have the documented bytes', () => {
   expect([...encodeReplicaReport(hashed)]).toEqual([4, 5, 6, 7, 8, 1, 0x61, 0]);
 });
 
-test('steps and reports round-trip, and truncated ones are rejected', () => {
-  fc.assert(
+test('steps and reports round-trip, and truncated ones are rejected', async () => {
+  await fc.assert(
     fc.property(step, report, fc.nat(), (request, response, cut) => {
       const [requestBytes, responseBytes] = [encodeCheckStep(request), encodeReplicaReport(response)];
       expect([decodeCheckStep(requestBytes), decodeReplicaReport(responseBytes)]).toEqual([request, response]);
@@ -48,8 +48,8 @@ test('steps and reports round-trip, and truncated ones are rejected', () => {
   );
 });
 
-test('the decoders accept arbitrary bytes or throw a RangeError', () => {
-  fc.assert(
+test('the decoders accept arbitrary bytes or throw a RangeError', async () => {
+  await fc.assert(
     fc.property(fc.nat(9), fc.uint8Array({ maxLength: 40 }), (first, rest) => {
       for (const decode of [decodeCheckStep, decodeReplicaReport]) {
         try {

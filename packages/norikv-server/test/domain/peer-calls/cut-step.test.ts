@@ -25,8 +25,8 @@ test('steps and responses have the documented bytes', () => {
   expect([...encodeLogEnds([end])]).toEqual([1, 3, 5, 0xac, 2]);
 });
 
-test('steps and responses round-trip, and truncated ones are rejected', () => {
-  fc.assert(
+test('steps and responses round-trip, and truncated ones are rejected', async () => {
+  await fc.assert(
     fc.property(step, ends, fc.nat(), (request, response, cut) => {
       const [requestBytes, responseBytes] = [encodeCutStep(request), encodeLogEnds(response)];
       expect([decodeCutStep(requestBytes), decodeLogEnds(responseBytes)]).toEqual([request, response]);
@@ -40,8 +40,8 @@ test('the meta group is rejected', () => {
   expect(() => decodeCutStep(Uint8Array.of(0, 1, 0))).toThrow('0 is not a data group');
 });
 
-test('the decoders accept arbitrary bytes or throw a RangeError', () => {
-  fc.assert(
+test('the decoders accept arbitrary bytes or throw a RangeError', async () => {
+  await fc.assert(
     fc.property(fc.nat(3), fc.uint8Array({ maxLength: 40 }), (first, rest) => {
       for (const decode of [decodeCutStep, decodeLogEnds]) {
         try {

@@ -107,8 +107,8 @@ const untimedResult = (result) => ({
   entries: result.entries.map(untimed),
 });
 
-test('requests and results round-trip, and truncated ones are rejected', () => {
-  fc.assert(
+test('requests and results round-trip, and truncated ones are rejected', async () => {
+  await fc.assert(
     fc.property(request, results, fc.nat(), (sent, response, cut) => {
       const [requestBytes, responseBytes] = [encodeChangesRequest(sent), encodeGroupChanges(response)];
       expect(decodeChangesRequest(requestBytes)).toEqual(sent);
@@ -129,8 +129,8 @@ test('requests and results round-trip, and truncated ones are rejected', () => {
   );
 });
 
-test('the decoders accept arbitrary bytes or throw a RangeError', () => {
-  fc.assert(
+test('the decoders accept arbitrary bytes or throw a RangeError', async () => {
+  await fc.assert(
     fc.property(fc.array(fc.oneof(fc.nat(3), fc.nat(255)), { maxLength: 40, size: 'max' }), (input) => {
       for (const decode of [decodeChangesRequest, decodeGroups, decodeGroupChanges]) {
         try {

@@ -14,10 +14,10 @@ test('requests and responses have the documented bytes', () => {
   expect([...encodeReadIndexes([{ group: asGroupId(3), index: 300, timeMs: 5 }])]).toEqual([1, 3, 0xac, 2, 5]);
 });
 
-test('responses round-trip, and truncated ones are rejected', () => {
+test('responses round-trip, and truncated ones are rejected', async () => {
   const group = fc.integer({ min: 1, max: SHARD_COUNT }).map(asGroupId);
   const response = fc.array(fc.record({ group, index: fc.maxSafeNat(), timeMs: fc.maxSafeNat() }));
-  fc.assert(
+  await fc.assert(
     fc.property(response, fc.nat(), (indexes, cut) => {
       const bytes = encodeReadIndexes(indexes);
       expect(decodeReadIndexes(bytes)).toEqual(indexes);
@@ -26,8 +26,8 @@ test('responses round-trip, and truncated ones are rejected', () => {
   );
 });
 
-test('the decoders accept arbitrary bytes or throw a RangeError', () => {
-  fc.assert(
+test('the decoders accept arbitrary bytes or throw a RangeError', async () => {
+  await fc.assert(
     fc.property(fc.uint8Array({ maxLength: 40 }), (bytes) => {
       for (const decode of [decodeReadIndexRequest, decodeReadIndexes]) {
         try {

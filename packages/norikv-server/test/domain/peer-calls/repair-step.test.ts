@@ -43,8 +43,8 @@ test('steps and offers have the documented bytes', () => {
   expect(refusals).toEqual([[1], [2], [3], [4]]);
 });
 
-test('steps and offers round-trip, and truncated ones are rejected', () => {
-  fc.assert(
+test('steps and offers round-trip, and truncated ones are rejected', async () => {
+  await fc.assert(
     fc.property(step, offer, fc.nat(), (request, response, cut) => {
       const [requestBytes, responseBytes] = [encodeRepairStep(request), encodeRepairOffer(response)];
       expect([decodeRepairStep(requestBytes), decodeRepairOffer(responseBytes)]).toEqual([request, response]);
@@ -71,8 +71,8 @@ test.each([
   }
 });
 
-test('the decoders accept arbitrary bytes or throw a RangeError', () => {
-  fc.assert(
+test('the decoders accept arbitrary bytes or throw a RangeError', async () => {
+  await fc.assert(
     fc.property(fc.nat(7), fc.uint8Array({ maxLength: 40 }), (first, rest) => {
       for (const decode of [decodeRepairStep, decodeRepairOffer, decodeCopyReport]) {
         try {

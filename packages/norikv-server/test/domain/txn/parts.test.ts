@@ -5,8 +5,8 @@ import { splitTxn } from '../../../src/domain/txn/parts.js';
 const keys = fc.array(fc.uint8Array({ minLength: 2, maxLength: 2, max: 9 }));
 const groupOf = (item) => (item.key ?? item)[0] + 1;
 
-test('a transaction is split by ascending group, and its layout leads to each item in order', () => {
-  fc.assert(
+test('a transaction is split by ascending group, and its layout leads to each item in order', async () => {
+  await fc.assert(
     fc.property(keys, keys, keys, (checked, reads, written) => {
       const checks = checked.map((key) => ({ kind: 'absent', key }));
       const txn = { checks, reads, writes: written.map((key) => ({ kind: 'delete', key })) };

@@ -2,7 +2,7 @@
 #
 #   npm run pack
 #   docker build --file deploy/Dockerfile --tag norikv .
-FROM node:24-slim
+FROM node:26-slim
 
 # What npm installs. The default is the archive of the version in package.json, because older ones may lie beside it.
 ARG PACKAGE

@@ -56,9 +56,8 @@ check_runtime() (
   for name in node npm; do
     command -v $name > /dev/null || { echo "$name is not on the PATH of services, $PATH." >&2 && exit 1; }
   done
-  node -e 'const [major, minor] = process.versions.node.split(".").map(Number);
-    process.exit(major > 20 || (major === 20 && minor >= 19) ? 0 : 1)' ||
-    { echo "NoriKV needs Node.js 20.19 or later, and this is $(node --version)." >&2 && exit 1; }
+  node -e 'process.exit(parseInt(process.versions.node) >= 26 ? 0 : 1)' ||
+    { echo "NoriKV needs Node.js 26 or later, and this is $(node --version)." >&2 && exit 1; }
 )
 
 install_archive() {

@@ -13,5 +13,4 @@ if [ -z "$data_dir_given" ]; then set -- --data-dir ./data "$@"; fi
 
 # Memory settings: see packages/norikv-server/src/adapters/process/memory-options.ts.
 export GLIBC_TUNABLES="${GLIBC_TUNABLES-glibc.malloc.hugetlb=1}"
-case $(node --version) in v20.*) reducer=--no-memory-reducer ;; *) reducer= ;; esac
-exec node ${reducer:+"$reducer"} --min-semi-space-size=8 --max-semi-space-size=32 bin/norikv.js start "$@"
+exec node --min-semi-space-size=8 --max-semi-space-size=32 bin/norikv.js start "$@"

@@ -7,7 +7,7 @@ await build({
   outdir: process.argv[2] ?? 'bundle',
   bundle: true,
   platform: 'node',
-  target: 'node20',
+  target: 'node26',
   external: ['electron'],
   // CommonJS has no import.meta.url, so derive it from __filename. `format: 'esm'` needs neither define nor banner.
   format: 'cjs',

@@ -1,5 +1,5 @@
 // The main process of a desktop application. It is CommonJS and loads nori-lsm with `import()`, which needs an Electron
-// with Node 20.19 or later. Its data is in the platform's application data folder.
+// with Node.js 26 or later. Its data is in the platform's application data folder.
 const { mkdirSync } = require('node:fs');
 const { join } = require('node:path');
 const { app } = require('./app.js');

@@ -5,14 +5,7 @@
 import { createServer } from 'node:http';
 import { text } from 'node:stream/consumers';
 import { RaftNode } from 'nori-raft/node';
-
-if (!process.getBuiltinModule?.('node:sqlite')?.backup) {
-  console.error(
-    `This example needs node:sqlite with backup(), which Node.js ${process.version} lacks. Use Node.js 24.`,
-  );
-  process.exit(1);
-}
-const { SqliteMachine } = await import('./sqlite-machine.js');
+import { SqliteMachine } from './sqlite-machine.js';
 
 const { ID = 'n1', PEERS = 'n1=127.0.0.1:7001', PORT = '3001', ELECTION_TIMEOUT_MS = '1000' } = process.env;
 const SCHEMA = `CREATE TABLE IF NOT EXISTS counters (name TEXT PRIMARY KEY CHECK (name <> ''), value INTEGER) STRICT`;

@@ -25,9 +25,7 @@ const NEST_PROJECT = [
   'rxjs',
 ];
 const WAIT = { timeout: 60_000 };
-const isSkipped =
-  skipping(!IS_CI, 'set CI=true (needs the npm registry)') ||
-  skipping(Number.parseInt(process.versions.node, 10) < 22, 'use Node.js 22 or later, which got needs');
+const isSkipped = skipping(!IS_CI, 'set CI=true (needs the npm registry)');
 
 /** Each prints its URL, and ends when its stdin does. The second serves what got has downloaded. */
 const MAINS = {

@@ -8,11 +8,8 @@ import { afterAll, beforeAll, expect, test } from 'vitest';
 // @ts-expect-error a script without declarations
 import * as examples from '../../scripts/examples.mjs';
 import { bareEnvironment } from '../support/bare-environment.js';
-import { lacking } from '../support/prerequisites.js';
 
 const TIMEOUT = { timeout: 180_000 };
-const HAS_SQLITE = process.getBuiltinModule('node:sqlite')?.backup !== undefined;
-const sqliteTest = test.skipIf(lacking(HAS_SQLITE, 'use Node.js 24 or later, which has node:sqlite'));
 const scratch = mkdtempSync(join(tmpdir(), 'nori-examples-'));
 const env = bareEnvironment(scratch);
 const services: Service[] = [];
@@ -103,7 +100,7 @@ test.concurrent('replicated-map: keeps its keys as it grows to three nodes and s
   expect(await n3.stop('SIGTERM')).toBe(0);
 });
 
-sqliteTest.concurrent('replicated-sqlite: counts exactly across kills, and in a new member', TIMEOUT, async () => {
+test.concurrent('replicated-sqlite: counts exactly across kills, and in a new member', TIMEOUT, async () => {
   const all = await servicesOf('replicated-sqlite', 4);
   const [n1, n2, n3, n4] = all;
   const members = [n1, n2, n3];
@@ -140,7 +137,7 @@ sqliteTest.concurrent('replicated-sqlite: counts exactly across kills, and in a 
   expect(n4.output).toMatch(/restored a snapshot of [1-9]/);
 });
 
-sqliteTest('replicated-sqlite: rejects what SQLite cannot run, and continues', async () => {
+test('replicated-sqlite: rejects what SQLite cannot run, and continues', async () => {
   const program = `
     import { SqliteMachine } from './sqlite-machine.js';
     const statements = { add: 'INSERT INTO t VALUES (?) RETURNING x', json: 'SELECT json(?)', named: 'SELECT :a' };
@@ -160,24 +157,20 @@ sqliteTest('replicated-sqlite: rejects what SQLite cannot run, and continues', a
   expect(output).toBe(`${'RAFT_COMMAND_REJECTED\n'.repeat(13)}1\n1\n15\n`);
 });
 
-sqliteTest.concurrent(
-  'replicated-sqlite: an existing database on the last node becomes that of all',
-  TIMEOUT,
-  async () => {
-    const all = (await freePorts(3)).map((port, i) => new Service('replicated-sqlite', `m${i + 1}`, port));
-    const dir = join(scratch, 'replicated-sqlite/data/m3');
-    mkdirSync(dir, { recursive: true });
-    const db = new (process.getBuiltinModule('node:sqlite').DatabaseSync)(join(dir, 'state.sqlite'));
-    db.exec(`
+test.concurrent('replicated-sqlite: an existing database on the last node becomes that of all', TIMEOUT, async () => {
+  const all = (await freePorts(3)).map((port, i) => new Service('replicated-sqlite', `m${i + 1}`, port));
+  const dir = join(scratch, 'replicated-sqlite/data/m3');
+  mkdirSync(dir, { recursive: true });
+  const db = new (process.getBuiltinModule('node:sqlite').DatabaseSync)(join(dir, 'state.sqlite'));
+  db.exec(`
     CREATE TABLE counters (name TEXT PRIMARY KEY CHECK (name <> ''), value INTEGER) STRICT;
     INSERT INTO counters VALUES ('a', 7)`);
-    db.close();
-    await Promise.all(all.map((each) => each.start(all, { BOOTSTRAP_FROM: 'm3' })));
-    for (const each of all) expect(await each.ask('GET', '/counters')).toBe('200 [{"name":"a","value":7}]');
-  },
-);
+  db.close();
+  await Promise.all(all.map((each) => each.start(all, { BOOTSTRAP_FROM: 'm3' })));
+  for (const each of all) expect(await each.ask('GET', '/counters')).toBe('200 [{"name":"a","value":7}]');
+});
 
-sqliteTest('replicated-sqlite: a snapshot omits commands after resume, and a broken one changes nothing', async () => {
+test('replicated-sqlite: a snapshot omits commands after resume, and a broken one changes nothing', async () => {
   const program = `
     import { buffer } from 'node:stream/consumers';
     import { SqliteMachine } from './sqlite-machine.js';

@@ -1,4 +1,4 @@
-// Node 20.19 and later can `require` an ES module that has no top-level await, such as nori-lsm.
+// Node.js can `require` an ES module that has no top-level await, such as nori-lsm.
 const { join } = require('node:path');
 const { Lsm } = require('nori-lsm');
 const { NoriLevel } = require('nori-lsm/abstract-level');

@@ -4,7 +4,7 @@
 //   0       none     the input, unchanged
 //   1       lz4      one LZ4 block
 //   2       deflate  one raw deflate stream (RFC 1951), level 1
-//   3       zstd     one Zstandard frame (RFC 8878), level 1; needs support in node:zlib
+//   3       zstd     one Zstandard frame (RFC 8878), level 1
 //
 // Codecs add no header, so the caller stores the uncompressed size. `compressWithSize` and `decompressWithSize`
 // implement the stored form that logs and tables share:
@@ -54,22 +54,8 @@ export const COMPRESSION_BYTES_MAX = 2 ** 30;
 /** Compression must save at least 1/8 of the input. */
 const SAVING_PARTS = 8;
 const SCRATCH_BYTES = 128 * 1024;
-const ZSTD_ID = 3;
 const CHUNK_BYTES_MIN = 64;
 const CHUNK_BYTES_MAX = 1024 * 1024;
-/** First releases of Node with zstd in node:zlib. */
-const ZSTD_SINCE = 'Node 22.15 or 23.8';
-
-interface ZlibOptions extends zlib.ZlibOptions {
-  readonly params?: Readonly<Record<number, number>>;
-}
-
-/** The zstd API of node:zlib in newer Node releases. */
-export interface Zstd {
-  zstdCompressSync(source: Uint8Array, options: ZlibOptions): Uint8Array;
-  zstdDecompressSync(source: Uint8Array, options: ZlibOptions): Uint8Array;
-  readonly constants: { readonly ZSTD_c_compressionLevel: number };
-}
 
 type Allocate = (bytes: number) => Uint8Array;
 
@@ -143,27 +129,20 @@ const DEFLATE = new FunctionCodec(
   (source, bytes, allocate) => placed(inflated(source, bytes, builtinModule('node:zlib').inflateRawSync), allocate),
 );
 
-/** Returns the zstd codec, or undefined if `from` lacks zstd support. */
-export function zstdCodec(from: Partial<Zstd>): Codec | undefined {
-  const { zstdCompressSync, zstdDecompressSync, constants } = from;
-  if (zstdCompressSync === undefined || zstdDecompressSync === undefined || constants === undefined) return undefined;
-  const params = { [constants.ZSTD_c_compressionLevel]: 1 };
-  return new FunctionCodec(
-    'zstd',
-    ZSTD_ID,
-    (source, allocate) => {
-      const options = { params, chunkSize: frameRoom(source.length) };
-      return placed(plain(throughZlibGate(() => zstdCompressSync(source, options))), allocate);
-    },
-    (source, bytes, allocate) => placed(inflated(source, bytes, zstdDecompressSync), allocate),
-  );
-}
-
-let zstd: Codec | undefined;
+const ZSTD = new FunctionCodec(
+  'zstd',
+  3,
+  (source, allocate) => {
+    const { zstdCompressSync, constants } = builtinModule('node:zlib');
+    const options = { params: { [constants.ZSTD_c_compressionLevel]: 1 }, chunkSize: frameRoom(source.length) };
+    return placed(plain(throughZlibGate(() => zstdCompressSync(source, options))), allocate);
+  },
+  (source, bytes, allocate) => placed(inflated(source, bytes, builtinModule('node:zlib').zstdDecompressSync), allocate),
+);
 
 /**
  * Returns the codec for a name or a stored ID.
- * @throws IoError `IO_UNSUPPORTED` if the codec is unknown, or unavailable in this runtime (`zstd` before Node 22.15)
+ * @throws IoError `IO_UNSUPPORTED` if the codec is unknown, or is `lz4` in a process without WebAssembly
  */
 export function codecFor(compression: Compression | number): Codec {
   switch (compression) {
@@ -177,10 +156,8 @@ export function codecFor(compression: Compression | number): Codec {
     case DEFLATE.id:
       return DEFLATE;
     case 'zstd':
-    case ZSTD_ID:
-      zstd ??= zstdCodec(builtinModule('node:zlib') as object);
-      if (zstd !== undefined) return zstd;
-      throw unsupported(`Compression zstd needs ${ZSTD_SINCE} or later; this is Node ${process.versions.node}`);
+    case ZSTD.id:
+      return ZSTD;
     default:
       throw unsupported(`Unknown compression ${compression}; a later version of this library may support it`);
   }
@@ -250,7 +227,7 @@ function placed(result: Uint8Array, allocate: Allocate | undefined): Uint8Array 
 function inflated(
   source: Uint8Array,
   bytes: number,
-  inflate: (source: Uint8Array, options: ZlibOptions) => Uint8Array,
+  inflate: (source: Uint8Array, options: Omit<zlib.ZlibOptions, 'dictionary'>) => Uint8Array,
 ): Uint8Array {
   // With one spare byte, zlib finds the end of the stream without allocating a second chunk.
   const options = { info: true, maxOutputLength: Math.max(1, bytes), chunkSize: chunkBytes(bytes + 1) };
@@ -263,7 +240,7 @@ function inflated(
   throw new RangeError(`${rest.length} bytes follow the end of the stream`);
 }
 
-/** Node 22 and 24 append this to a frame that exactly fills an output chunk. Stored data may contain it. */
+/** Node.js 26.10 and earlier append this to a frame that exactly fills a chunk. Stored data may contain it. */
 const EMPTY_FRAME = Uint8Array.of(0x28, 0xb5, 0x2f, 0xfd, 0x20, 0x00, 0x01, 0x00, 0x00);
 
 function isEmptyFrame(bytes: Uint8Array): boolean {

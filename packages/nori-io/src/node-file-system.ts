@@ -60,8 +60,8 @@ async function guarded<T>(action: string, target: string, work: () => Promise<T>
 }
 
 /**
- * Replaces recursive `mkdir`, which in Node 20 spins forever if a parent exists but cannot take entries (in /proc, or
- * in a deleted working directory). Tolerates other processes that create or remove the same directories.
+ * Unlike recursive `mkdir`, this refuses a tilde, names a broken symbolic link, and waits for a busy directory on
+ * Windows. Tolerates other processes that create or remove the same directories.
  */
 const makeDirectories = async (target: string, mode = 0o700): Promise<void> => {
   // Only a shell expands a tilde.

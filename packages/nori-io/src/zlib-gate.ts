@@ -2,7 +2,7 @@
 //
 // node:zlib creates a native stream and initializes it in two steps. If a worker is terminated between them, by
 // `terminate()` or by the exit of the process, Node.js aborts with "close before init". That holds for deflate and
-// zstd, in Node.js 20 and 24.
+// zstd, in Node.js 26.10.
 
 const OPEN = 0;
 /** Set while the worker is in a call. */

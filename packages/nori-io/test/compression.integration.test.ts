@@ -11,11 +11,9 @@ import {
 } from 'nori-io';
 import { Rng, seedFromEnv } from 'nori-testkit';
 import { describe, expect, test } from 'vitest';
-import { zstdCodec } from '../src/compression.js';
 
 const seed = seedFromEnv();
-const hasZstd = 'zstdCompressSync' in zlib;
-const names = (['none', 'lz4', 'deflate', 'zstd'] as const).filter((name) => name !== 'zstd' || hasZstd);
+const names = ['none', 'lz4', 'deflate', 'zstd'] as const;
 
 function codeOf(action: () => unknown): IoErrorCode | 'no error' {
   try {
@@ -51,7 +49,7 @@ function damaged(rng: Rng, compressed: Uint8Array): Uint8Array {
 
 const EMPTY_FRAME = Buffer.from('28b52ffd2000010000', 'hex');
 
-describe.runIf(hasZstd)('zstd of Node, which appends an empty frame to one that fills a chunk', () => {
+describe('zstd', () => {
   test('produces one frame even when the output would fill a power-of-two chunk', () => {
     const codec = codecFor('zstd');
     const full = 2 ** 21;
@@ -192,15 +190,6 @@ test('a decompression bomb stops at the stated size', () => {
     expect(codeOf(() => codec.decompress(bomb, 0, bomb.length, 1000))).toBe('IO_CORRUPT');
     expect(codec.decompress(bomb, 0, bomb.length, zeros.length).length).toBe(zeros.length);
   }
-});
-
-test.skipIf(hasZstd)('zstd is rejected on a runtime without it, naming the required version', () => {
-  for (const which of ['zstd', 3] as const) {
-    expect(() => codecFor(which)).toThrow(
-      expect.objectContaining({ code: 'IO_UNSUPPORTED', message: expect.stringMatching(/zstd needs Node 22\.15/) }),
-    );
-  }
-  expect(zstdCodec(zlib as object)).toBeUndefined();
 });
 
 test('unknown codec names and IDs are rejected', () => {

@@ -5,7 +5,6 @@ import { mkdtemp, readdir, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import zlib from 'node:zlib';
 import { nodeFileSystem } from 'nori-io';
 import { afterEach, expect, test } from 'vitest';
 import { Lsm, type LsmOptions } from '../src/index.js';
@@ -256,12 +255,10 @@ test('damage that a worker thread meets is recorded, and its table is rewritten 
 
 // Node.js aborts if a thread is terminated inside node:zlib. The preloaded script holds the worker in a call, and
 // records whether it got to finish it.
-test.each(['deflate', ...('zstdCompressSync' in zlib ? ['zstd'] : [])])(
-  'process.exit() waits until the worker threads have left %s',
-  async (compression) => {
-    const dir = await mkdtemp(join(tmpdir(), 'nori-lsm-'));
-    dirs.push(dir);
-    const preload = `
+test.each(['deflate', 'zstd'])('process.exit() waits until the worker threads have left %s', async (compression) => {
+  const dir = await mkdtemp(join(tmpdir(), 'nori-lsm-'));
+  dirs.push(dir);
+  const preload = `
       const { appendFileSync } = require('node:fs');
       const zlib = require('node:zlib');
       for (const name of ['deflateRawSync', 'zstdCompressSync']) {
@@ -274,17 +271,16 @@ test.each(['deflate', ...('zstdCompressSync' in zlib ? ['zstd'] : [])])(
           return call(...given);
         };
       }`;
-    const program = `
+  const program = `
       import { existsSync } from 'node:fs';
       import { Lsm } from '${new URL('../dist/index.js', import.meta.url)}';
       const db = await Lsm.open({ dir: 'db', compression: '${compression}', blockBytes: 64 });
       await db.batch(Array.from({ length: 1000 }, (_, i) => ({ type: 'put', key: 'key' + i, value: 'v'.repeat(100) })));
       void db.flush();
       setInterval(() => existsSync('calls') && process.exit(7), 1);`;
-    writeFileSync(join(dir, 'preload.cjs'), preload);
-    writeFileSync(join(dir, 'program.mjs'), program);
-    const ended = promisify(execFile)(process.execPath, ['-r', './preload.cjs', 'program.mjs'], { cwd: dir });
-    await expect(ended).rejects.toMatchObject({ code: 7, stderr: '' });
-    expect(readFileSync(join(dir, 'calls'), 'utf8')).toMatch(/^(\(\))+$/);
-  },
-);
+  writeFileSync(join(dir, 'preload.cjs'), preload);
+  writeFileSync(join(dir, 'program.mjs'), program);
+  const ended = promisify(execFile)(process.execPath, ['-r', './preload.cjs', 'program.mjs'], { cwd: dir });
+  await expect(ended).rejects.toMatchObject({ code: 7, stderr: '' });
+  expect(readFileSync(join(dir, 'calls'), 'utf8')).toMatch(/^(\(\))+$/);
+});

@@ -31,7 +31,7 @@ export const parseJson = (text: string): unknown => {
   );
   if (quoted.length === text.length) return value;
   // The two results differ only where one has a rounded number and the other its digits. A reviver could see the
-  // digits directly, but only from Node.js 21 on.
+  // digits directly, but overflows the stack on a deeply nested value.
   const root = { value };
   const pairs: [Container, Container][] = [[root, { value: JSON.parse(quoted) }]];
   for (const [rounded, exact] of pairs) {

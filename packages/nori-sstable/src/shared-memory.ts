@@ -5,7 +5,7 @@ import { builtinModule } from 'nori-io';
 /**
  * Allocates an uninitialized buffer whose views are returned to callers. Transferring one view to another thread would
  * detach all the others, so the buffer is marked untransferable, like Node's Buffer pool. Node then throws on a
- * transfer, or copies before version 21.
+ * transfer.
  */
 export function sharedMemory(bytes: number): Uint8Array<ArrayBuffer> {
   // No need to zero it: it is written before it is read.

@@ -6,7 +6,7 @@ import { describe, expect, test } from 'vitest';
 import { SSTableReader } from '../src/index.js';
 import { entries, options } from './golden/v1.js';
 import { entries as featureEntries, features } from './golden/v1-features.js';
-import { COMPRESSIONS, copyOf, memoryFileSystem, PATH, readBytes, utf8, writeTable } from './support.js';
+import { copyOf, memoryFileSystem, PATH, readBytes, utf8, writeTable } from './support.js';
 
 const v1 = fileURLToPath(new URL('./golden/v1.sst', import.meta.url));
 
@@ -31,9 +31,8 @@ test('the writer still writes the golden file of version 1, byte by byte', async
 describe.each(features)('the golden file %s', (name, options) => {
   const path = fileURLToPath(new URL(`./golden/${name}.sst`, import.meta.url));
   const compression = options.compression ?? 'none';
-  const isReadable = COMPRESSIONS.includes(compression);
 
-  test.runIf(isReadable)('is read, entry by entry, in every way', async () => {
+  test('is read, entry by entry, in every way', async () => {
     const table = await SSTableReader.open({ fs: nodeFileSystem, path });
     const items = [...table.dump()];
     expect(items.filter((item) => item.type === 'entry').map(copyOf)).toEqual(featureEntries());
@@ -43,13 +42,6 @@ describe.each(features)('the golden file %s', (name, options) => {
     for (const entry of featureEntries()) expect(copyOf(table.get(entry.key, entry.seq)!)).toEqual(entry);
     await table.verify();
     await table.close();
-  });
-
-  test.skipIf(isReadable)('is rejected if the runtime lacks its codec', async () => {
-    await expect(SSTableReader.open({ fs: nodeFileSystem, path })).rejects.toMatchObject({
-      code: 'SSTABLE_UNSUPPORTED_COMPRESSION',
-      file: path,
-    });
   });
 
   // Compressed output can change between library versions, so only uncompressed files are compared.

@@ -1,5 +1,5 @@
 // Shared test helpers: a table model, random tables and file access.
-import { type Compression, codecFor, type FileSystem } from 'nori-io';
+import type { Compression, FileSystem } from 'nori-io';
 import { MemoryFileSystem } from 'nori-io/memory';
 import type { Rng } from 'nori-testkit';
 import { compareKeys } from '../src/compare.js';
@@ -15,14 +15,7 @@ import {
 
 export const PATH = '/table.sst';
 
-/** The codecs that this runtime supports. */
-export const COMPRESSIONS: readonly Compression[] = (['none', 'lz4', 'deflate', 'zstd'] as const).filter((name) => {
-  try {
-    return codecFor(name) !== undefined;
-  } catch {
-    return false;
-  }
-});
+export const COMPRESSIONS: readonly Compression[] = ['none', 'lz4', 'deflate', 'zstd'];
 
 export const utf8 = (text: string): Uint8Array => new TextEncoder().encode(text);
 export const text = (bytes: Uint8Array): string => new TextDecoder().decode(bytes);

@@ -64,8 +64,8 @@ export interface WalOptions {
   /** Backpressure limit: appends wait while this many bytes are pending. Default: 16 MiB. */
   readonly stagingBytesMax?: number;
   /**
-   * Per-record compression, done on the calling thread: `none` (default), `lz4`, `deflate`, or `zstd` (Node.js 22.15
-   * and later). A log can mix codecs. A record that shrinks by less than an eighth is stored uncompressed.
+   * Per-record compression, done on the calling thread: `none` (default), `lz4`, `deflate` or `zstd`. A log can mix
+   * codecs. A record that shrinks by less than an eighth is stored uncompressed.
    */
   readonly compression?: Compression;
   /**

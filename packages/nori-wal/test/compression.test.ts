@@ -8,14 +8,13 @@ import { segmentSalt } from '../src/record-format.js';
 import { bytes, openMemory, readAll, replaceAll, segmentFiles, texts } from './helpers.js';
 
 const SEED = seedFromEnv();
-const zstd = 'zstdCompressSync' in (await import('node:zlib'));
 
 describe('compression', () => {
   test('round-trips logs that mix codecs', async () => {
     const fs = new MemoryFileSystem();
     const rng = new Rng(SEED);
     const sent: string[] = [];
-    const kinds = ['none', 'lz4', 'deflate', ...(zstd ? (['zstd'] as const) : [])] as const;
+    const kinds = ['none', 'lz4', 'deflate', 'zstd'] as const;
     for (const compression of [...kinds, ...kinds]) {
       const wal = await openMemory(fs, { compression, segmentBytesMax: 2 ** 17 });
       for (let index = 0; index < 30; index++) {
@@ -74,19 +73,6 @@ describe('compression', () => {
   test('rejects an unknown codec', async () => {
     const wrong = openMemory(undefined, { compression: 'gzip' as never });
     await expect(wrong).rejects.toMatchObject({ code: 'WAL_INVALID_OPTION' });
-  });
-
-  test.skipIf(zstd)('rejects zstd, as an option and in a record, on a runtime without it', async () => {
-    const fs = new MemoryFileSystem();
-    await expect(openMemory(fs, { compression: 'zstd' })).rejects.toMatchObject({
-      code: 'WAL_UNSUPPORTED_COMPRESSION',
-    });
-    const { path } = await withRecord(fs, 3, Uint8Array.of(5, 1, 2, 3));
-    await expect(openMemory(fs)).rejects.toMatchObject({
-      code: 'WAL_UNSUPPORTED_COMPRESSION',
-      file: path,
-      offset: 94,
-    });
   });
 
   test('reports a wrong or oversized declared size as corruption, with file and offset', async () => {

@@ -105,7 +105,7 @@ test('transferring one value to a worker leaves the others intact', async () => 
   await client.put('b', 'second');
   const [a, b] = [(await client.get('a'))!.value, (await client.get('b'))!.value];
   try {
-    // Equivalent to `postMessage(a, [a.buffer])`. Later Node.js versions throw.
+    // Equivalent to `postMessage(a, [a.buffer])`. Node.js throws for a pooled buffer.
     structuredClone(a, { transfer: [a.buffer as ArrayBuffer] });
   } catch {}
   expect(text(b)).toBe('second');

@@ -1,7 +1,5 @@
 // Node's ciphers return a new buffer for each call. Left to the collector, those buffers count as external memory, and
 // every few dozen MiB of it start a full collection. These functions free them at once.
-import type { MessagePort } from 'node:worker_threads';
-import { builtinModule } from '../builtin-module.js';
 
 /** Small enough to stay in the processor's cache, and for `malloc` to reuse its memory. */
 const SLICE_BYTES = 64 * 1024;
@@ -11,25 +9,11 @@ export interface StreamCipher {
   update(bytes: Uint8Array): Uint8Array;
 }
 
-type Transferable = ArrayBuffer & { transfer?(bytes: number): ArrayBuffer };
-
-let closedPort: MessagePort | undefined;
-
 /** Frees the result of {@link StreamCipher.update}, which is empty afterwards. */
 export function freeOutput(output: Uint8Array): void {
-  const buffer = output.buffer as Transferable;
+  const buffer = output.buffer as ArrayBuffer;
   // Other runtimes may cut the output from a pool.
-  if (output.length !== buffer.byteLength) return;
-  if (buffer.transfer !== undefined) {
-    buffer.transfer(0);
-    return;
-  }
-  // Node.js 20 lacks `transfer`. A closed port takes the buffer, and drops it.
-  if (closedPort === undefined) {
-    closedPort = new (builtinModule('node:worker_threads').MessageChannel)().port1;
-    closedPort.close();
-  }
-  closedPort.postMessage(undefined, [buffer]);
+  if (output.length === buffer.byteLength) buffer.transfer(0);
 }
 
 /** Replaces `bytes` with their encryption or decryption, and leaves no buffer behind. */

@@ -11,8 +11,8 @@ interface OpenName {
 /**
  * What open files forbid on Windows. Names are normalized paths.
  *
- * libuv shares every right, so an open file can be renamed and deleted, but not replaced. On FAT, on network shares and
- * with Node.js 20, a deleted file keeps its name until its last handle is closed, and that name cannot be used.
+ * libuv shares every right, so an open file can be renamed and deleted, but not replaced. On FAT and on network shares,
+ * a deleted file keeps its name until its last handle is closed, and that name cannot be used.
  */
 export class SharingRules {
   readonly #open = new Map<string, OpenName>();

@@ -158,10 +158,9 @@ export interface LsmOptions {
   /** Bloom filter bits per key. 0 disables the filter. Default 10. */
   readonly bloomBitsPerKey?: number;
   /**
-   * Block compression: `none`, `lz4`, `deflate`, or `zstd` if the runtime supports it (otherwise
-   * `LSM_INVALID_OPTIONS`). An array sets it per level, starting at L0, and its last element applies to all deeper
-   * levels. Existing tables keep their compression until they are compacted, as by {@link Lsm.compact}. The target
-   * sizes of tables and levels apply before compression. Default `none`.
+   * Block compression: `none`, `lz4`, `deflate` or `zstd`. An array sets it per level, starting at L0, and its last
+   * element applies to all deeper levels. Existing tables keep their compression until they are compacted, as by
+   * {@link Lsm.compact}. The target sizes of tables and levels apply before compression. Default `none`.
    */
   readonly compression?: Compression | readonly Compression[];
   /** Run compactions automatically. Default true. */

@@ -137,7 +137,7 @@ test('cursors that share a read survive when one detaches its buffer', async () 
   try {
     new ReadableStream({ type: 'bytes', start: (controller) => controller.enqueue(one.value) });
   } catch {
-    // Node 24 refuses an untransferable buffer.
+    // Node.js refuses an untransferable buffer.
   }
   await finish(other);
   expect([one.value, other.value].map(text)).toEqual([valueAt(0), valueAt(0)]);

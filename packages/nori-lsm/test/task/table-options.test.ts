@@ -1,5 +1,4 @@
 // Options that tasks apply to tables: compression, rate limits and incremental syncs.
-import zlib from 'node:zlib';
 import { MemoryFileSystem } from 'nori-io/memory';
 import { SSTableReader } from 'nori-sstable';
 import { expect, test } from 'vitest';
@@ -51,15 +50,13 @@ test('tables use the configured compression, optionally per level', async () => 
   expect(await compressions(fs)).toEqual(['0 none', '6 deflate']);
 });
 
-test('an unknown or unsupported compression is rejected at open', async () => {
+test('an unknown compression is rejected at open', async () => {
   const fs = new MemoryFileSystem();
   const refused = expect.objectContaining({ code: 'LSM_INVALID_OPTIONS' });
   for (const compression of ['brotli', [], ['none', 'snappy'], new Array(8).fill('lz4')] as never[]) {
     await expect(Lsm.open({ dir: DIR, fs, compression })).rejects.toEqual(refused);
   }
-  const opened = Lsm.open({ dir: DIR, fs, compression: 'zstd' });
-  if ('zstdCompressSync' in zlib) await (await opened).close();
-  else await expect(opened).rejects.toEqual(refused);
+  await (await Lsm.open({ dir: DIR, fs, compression: 'zstd' })).close();
 });
 
 test('the rate limiter spreads writes over time and is lifted during a stall', () => {

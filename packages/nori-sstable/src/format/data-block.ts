@@ -67,7 +67,7 @@ export class DataBlock {
 
   /**
    * True if `data` was detached. Values are views into it, and enqueuing a view in a byte stream detaches the whole
-   * buffer. `markAsUntransferable` prevents that only since Node 24.
+   * buffer. `markAsUntransferable` prevents that on Node.js and Deno, but not on Bun.
    */
   get isDetached(): boolean {
     return this.data.length === 0;

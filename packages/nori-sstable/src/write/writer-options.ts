@@ -32,8 +32,8 @@ export interface SSTableWriterOptions extends TableLocation {
   /** Bloom filter bits per key, an integer from 0 (no filter) to 64. Default 10, for about 1% false positives. */
   readonly bloomBitsPerKey?: number;
   /**
-   * Compression of each data block: `none` (default), `lz4`, `deflate`, or `zstd` if the runtime supports it. A block
-   * that shrinks by less than an eighth is stored uncompressed. In a long run of such blocks, only a sample is tried.
+   * Compression of each data block: `none` (default), `lz4`, `deflate` or `zstd`. A block that shrinks by less than an
+   * eighth is stored uncompressed. In a long run of such blocks, only a sample is tried.
    */
   readonly compression?: Compression;
   /**

@@ -1,5 +1,5 @@
-// Values are views into shared buffers. Enqueuing one in a byte stream detaches the whole buffer: always on Node 20 and
-// 22, and later only if it is not marked untransferable. The table must then read the block again.
+// Values are views into shared buffers. Enqueuing one in a byte stream detaches the whole buffer: always on Bun, and
+// elsewhere only if it is not marked untransferable. The table must then read the block again.
 import { expect, test } from 'vitest';
 import { copyOut } from '../../src/copy.js';
 import { BlockCache, type SSTableReader, SSTableWriter, type TableCursor } from '../../src/index.js';
@@ -15,7 +15,7 @@ function hand(bytes: Uint8Array): void {
   try {
     new ReadableStream({ type: 'bytes', start: (controller) => controller.enqueue(bytes) });
   } catch (error) {
-    // Later Node versions throw for an untransferable buffer.
+    // Node.js throws for an untransferable buffer.
     expect(error).toBeInstanceOf(TypeError);
   }
 }

@@ -37,7 +37,6 @@ import { keyText } from './values.js';
 interface Storage {
   run<Result>(store: Reruns, work: () => Result): Result;
   getStore(): Reruns | undefined;
-  disable(): void;
 }
 
 interface Runtime {
@@ -104,12 +103,7 @@ export class OwnWrites {
     } finally {
       reruns.hasEnded = true;
       reruns.current = undefined;
-      try {
-        // Before Node.js 24, an enabled storage slows every promise of the process.
-        if (--this.#callCount === 0) this.#storage?.disable();
-      } catch {
-        // Some edge runtimes lack this method.
-      }
+      this.#callCount--;
     }
   }
 

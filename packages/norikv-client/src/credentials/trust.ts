@@ -18,12 +18,7 @@ export interface TlsOptions {
 }
 
 const NAMES = new Set(['ca', 'caFile', 'serverName']);
-const CONTEXT_OPTIONS = {
-  minVersion: 'TLSv1.2',
-  // With OpenSSL 3.0, Node.js offers P-384 first, which triples the CPU time of a handshake. Later versions keep their
-  // default, which may include post-quantum groups.
-  ...(process.versions.openssl?.startsWith('3.0.') ? { ecdhCurve: 'X25519:P-256:P-384:P-521' } : {}),
-} as const;
+const CONTEXT_OPTIONS = { minVersion: 'TLSv1.2' } as const;
 const BEGIN = '-----BEGIN CERTIFICATE-----';
 const END = '-----END CERTIFICATE-----';
 

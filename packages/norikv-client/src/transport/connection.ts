@@ -196,12 +196,12 @@ export class Connection {
     this.#ended = true;
     this.#timer?.cancel();
     this.#keepalive?.stop();
-    // Deferred because this may run inside an HTTP/2 receive callback. Node.js 20 corrupts its heap or hangs when
-    // streams are reset there.
+    // Deferred because this may run inside an HTTP/2 receive callback. Node.js 26.0 hangs when streams are reset
+    // there.
     this.#clock.nextTurn(() => {
       this.#aborted.abort();
       // Close the streams before destroying the session, for two reasons. Streams destroyed with the session end
-      // without an error, so their callers would wait until the deadline. And Node.js 20 resets them while others are
+      // without an error, so their callers would wait until the deadline. And Node.js may reset them while others are
       // already gone: if one of those still had to send its end (a pipeline that the node has reset), HTTP/2 loops
       // forever.
       for (const call of this.#calls) call.close(constants.NGHTTP2_CANCEL);

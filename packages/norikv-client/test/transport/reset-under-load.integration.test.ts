@@ -1,5 +1,5 @@
-// Node.js 20 loops forever or corrupts its heap when a connection is closed inside the HTTP/2 callback for a reset
-// stream. The client runs in a child process, so that the test can kill it if that happens.
+// Node.js 26.0 loops forever when a connection is closed inside the HTTP/2 callback for a reset stream.
+// The client runs in a child process, so that the test can kill it if that happens.
 import { spawn } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import { expect, test } from 'vitest';

@@ -1,4 +1,4 @@
-// Node.js's compile cache, which saves a command the parsing of its source. It exists from Node.js 22.8 on.
+// Node.js's compile cache, which saves a command the parsing of its source.
 import { statSync } from 'node:fs';
 import Module from 'node:module';
 import { homedir } from 'node:os';
@@ -24,5 +24,5 @@ export const compileCacheDir = (env: NodeJS.ProcessEnv, uid: number | undefined)
 /** `NODE_COMPILE_CACHE` selects another folder, and `NODE_DISABLE_COMPILE_CACHE` none. */
 export const enableCompileCache = (): void => {
   const dir = compileCacheDir(process.env, process.geteuid?.());
-  if (dir !== undefined) (Module as { enableCompileCache?(dir: string): unknown }).enableCompileCache?.(dir);
+  if (dir !== undefined) Module.enableCompileCache(dir);
 };

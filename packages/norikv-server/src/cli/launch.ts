@@ -13,9 +13,6 @@ import { isHangupIgnored } from './hangup.js';
 import { smallProgramOf } from './peek-command.js';
 import { asksForWorkers, mayNeedDescriptor } from './peek-settings.js';
 
-/** Available from Node.js 22.15. */
-type Execve = (file: string, args: readonly string[], env: NodeJS.ProcessEnv) => never;
-
 /**
  * Marks the second execution, with its process ID. The options cannot: glibc removes `GLIBC_TUNABLES` from a program
  * that has a file capability.
@@ -25,8 +22,7 @@ const REEXECUTED = 'NORI_REEXECUTED';
 const reexecWithMemoryOptions = (): void => {
   const isSecond = process.env[REEXECUTED] === String(process.pid);
   delete process.env[REEXECUTED];
-  const { execve } = process as { readonly execve?: Execve };
-  if (isSecond || process.platform !== 'linux' || execve === undefined) return;
+  if (isSecond || process.platform !== 'linux') return;
   const env = memoryEnvironment(process.env, machineMemory().usableBytes);
   const lacksTunables = env.GLIBC_TUNABLES !== memoryEnvironment(process.env).GLIBC_TUNABLES;
   // Skip if the options are already set, or if execve would close the IPC channel to the parent.
@@ -35,7 +31,7 @@ const reexecWithMemoryOptions = (): void => {
   // Only the standard streams survive execve.
   if (mayNeedDescriptor(args.slice(2), env)) return;
   if (args[1] === 'start') Object.assign(env, nodePoolVariables(env, asksForWorkers(args, env)));
-  execve(process.execPath, [node!, ...memoryOptions(process.execArgv), ...args], {
+  process.execve!(process.execPath, [node!, ...memoryOptions(process.execArgv), ...args], {
     ...env,
     [REEXECUTED]: String(process.pid),
   });

@@ -19,7 +19,7 @@ const peekConfig = (args: readonly string[], env: NodeJS.ProcessEnv): string | u
   const path = bare(lastValue(args, '--config') ?? env.NORIKV_CONFIG ?? '');
   if (path.startsWith('/dev/fd/') || path === '/dev/stdin') return undefined;
   try {
-    // After a plain `statSync` of a pipe, the module loader of Node.js 20 stops resolving symbolic links.
+    // After a plain `statSync` of a pipe, the module loader of Node.js 26.0 stops resolving symbolic links.
     const stats = statSync(path, { bigint: true });
     if (!stats.isFile()) return undefined;
     return stats.size > CONFIG_BYTES_MAX ? '' : readFileSync(path, 'utf8');

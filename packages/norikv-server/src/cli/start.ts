@@ -10,7 +10,9 @@
 
 import { Command, Option } from 'commander';
 import { version } from '../../package.json';
-import { prepareHeap, SCAVENGES_TOO_LATE } from '../adapters/process/heap-settings.js';
+import { collectBuffersEarly } from '../adapters/process/dead-buffers.js';
+import { prepareHeap } from '../adapters/process/heap-settings.js';
+import { releaseMemoryWhenIdle } from '../adapters/process/idle-collector.js';
 import { notifyReady, notifyStatus } from '../adapters/process/notify-systemd.js';
 import { threadPoolProblem } from '../adapters/process/thread-pool.js';
 import type { RestartWatcher } from '../adapters/restart/restart-watcher.js';
@@ -113,10 +115,7 @@ const withLog = async (
   surviveBrokenPipe();
   prepareHeap(config.memoryBudgetBytes);
   const isSmall = isSmallBudget(config.memoryBudgetBytes ?? Number.POSITIVE_INFINITY);
-  if (isSmall || SCAVENGES_TOO_LATE) {
-    const { collectBuffersEarly } = await import('../adapters/process/dead-buffers.js');
-    collectBuffersEarly(isSmall ? machineMemory().usableBytes / (config.workers ?? 1) : undefined);
-  }
+  collectBuffersEarly(isSmall ? machineMemory().usableBytes / (config.workers ?? 1) : undefined);
   const { otlpFromEnvironment } = await import('nori-observe/otlp');
   const { logs, problems, ...telemetry } = otlpFromEnvironment(process.env);
   const { openLog } = await import('../adapters/telemetry/exported-log.js');
@@ -155,7 +154,6 @@ const runNode = async (
     throw error;
   }
   onServing(node);
-  const { releaseMemoryWhenIdle } = await import('../adapters/process/idle-collector.js');
   releaseMemoryWhenIdle(node);
   const failure = await Promise.race([stopped, node.failed]);
   if (typeof failure !== 'string') {

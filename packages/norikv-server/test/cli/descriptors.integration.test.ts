@@ -54,7 +54,7 @@ describe.skipIf(process.platform !== 'linux')('on Linux', { timeout: 30_000 }, (
     expect([code, stderr]).toEqual([2, expect.stringContaining('descriptor that was not passed')]);
   });
 
-  test.skipIf(!('execve' in process))('the process re-executes once, even if the loader removes its variable', () =>
+  test('the process re-executes once, even if the loader removes its variable', () =>
     withDirectory(async (dir) => {
       // glibc does that for a program with a file capability. The exit ends an endless series.
       const preload = `const fs = require('node:fs');
@@ -67,6 +67,5 @@ describe.skipIf(process.platform !== 'linux')('on Linux', { timeout: 30_000 }, (
       const node = await NodeProcess.start(join(dir, 'data'), [], { execArgv: ['-r', join(dir, 'loader.cjs')] });
       expect(await node.stop()).toBe(0);
       expect(readFileSync(join(dir, 'starts'), 'utf8')).toBe('..');
-    }),
-  );
+    }));
 });

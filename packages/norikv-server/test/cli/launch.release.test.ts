@@ -9,7 +9,7 @@ import { ENTRY, NodeProcess } from '../node-process.js';
 import { norikv, withDirectory } from './norikv.js';
 
 const run = promisify(execFile);
-const canBecomeAnother = process.platform === 'linux' && 'execve' in process;
+const canBecomeAnother = process.platform === 'linux';
 
 test.skipIf(!canBecomeAnother)('a node keeps its PID and gets huge pages and a larger young generation', async () => {
   await withDirectory(async (dir) => {

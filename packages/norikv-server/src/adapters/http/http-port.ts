@@ -18,7 +18,6 @@ import { destroyAfterLinger } from '../net/linger.js';
 import { http1Limits, Listener, type ListenerOptions } from '../net/listener.js';
 import { peekWithin } from '../net/peek.js';
 import { splitTarget } from '../net/request-target.js';
-import { isWebSocket, offerOptions, serveWithoutOffer } from '../net/upgrade-offer.js';
 import { bearerToken, webSocketToken } from '../requests/bearer-token.js';
 import { Gate, type GateOptions } from '../requests/gate.js';
 import type { Readiness } from '../requests/readiness.js';
@@ -55,6 +54,9 @@ import {
 } from './routes.js';
 import { serveTxn, txnRouteOf } from './txn-routes.js';
 import { sendRetryEvent, WatchRoute } from './watch-route.js';
+
+/** Other offers are ignored, such as the `Upgrade: h2c` that Java's HTTP client sends by default. */
+const isWebSocket = (request: http.IncomingMessage): boolean => request.headers.upgrade?.toLowerCase() === 'websocket';
 
 export interface HttpPortOptions extends ListenerOptions, GateOptions {
   readonly meter: Meter;
@@ -230,7 +232,7 @@ export class HttpPort implements Transport {
 
   #createServer(): http.Server {
     const requestTimeoutMs = this.#options.requestTimeoutMs ?? REQUEST_TIMEOUT_MS;
-    const server = http.createServer({ ...offerOptions(isWebSocket), ...http1Limits(requestTimeoutMs) });
+    const server = http.createServer({ shouldUpgradeCallback: isWebSocket, ...http1Limits(requestTimeoutMs) });
     // Closes connections that do not read their response. WebSockets are exempt.
     server.timeout = IDLE_TIMEOUT_MS;
     server.on('connection', (socket) => this.#gate.openSocket(socket));
@@ -249,15 +251,8 @@ export class HttpPort implements Transport {
     });
     server.on('clientError', (error, socket) => this.#refuseMalformed(error, socket as Socket));
     server.on('upgrade', (request, socket, head) => {
-      const failed = () => socket.destroy();
-      socket.on('error', failed);
-      this.#listener.requests.handOver(socket as Socket, () => {
-        if (isWebSocket(request)) this.#upgrade(request, socket, head);
-        else {
-          socket.off('error', failed);
-          serveWithoutOffer(server, request, socket as Socket, head);
-        }
-      });
+      socket.on('error', () => socket.destroy());
+      this.#listener.requests.handOver(socket as Socket, () => this.#upgrade(request, socket, head));
     });
     return server;
   }

@@ -1,5 +1,5 @@
 // V8 lets 64 MiB of dead buffers accumulate in each thread, and more while a collection runs. Large values produce
-// that much within a second, and a small container has no room for it. Node.js 26 also frees them by full collections,
+// that much within a second, and a small container has no room for it. V8 also frees them by full collections,
 // and has no flag that makes a scavenge come first.
 import { getHeapStatistics, setFlagsFromString } from 'node:v8';
 import { collectIncrementally, garbageCollector } from './idle-collector.js';

@@ -3,8 +3,7 @@
 // steps wait until the node is idle:
 //
 // 1. The storage engine frees its pooled buffers and threads. Its next flush has to start a thread.
-// 2. An incremental, compacting collection frees the garbage. Node.js 20 returns the free pages to the system, but
-//    later versions keep them.
+// 2. An incremental, compacting collection frees the garbage. V8 keeps the free pages.
 // 3. After minutes without any request, a last-resort collection returns those pages.
 //
 // An idle node has no instance of the classes that requests use. Only an ordinary incremental collection retains their
@@ -26,7 +25,7 @@ const LAST_RESORT_HEAP_BYTES_MAX = 128 * 1024 * 1024;
 const LAST_RESORT = { type: 'major', execution: 'sync', flavor: 'last-resort' } as const;
 const MINOR = { type: 'minor' } as const;
 
-/** Without an argument, a full collection. Node.js 20 runs a minor one for any argument. */
+/** Without an argument, a full collection. */
 type Collect = (options?: typeof LAST_RESORT | typeof MINOR) => void;
 
 let collector: Collect | undefined;

@@ -4,8 +4,6 @@
 //   also has all threads share one arena, and returns the buffers of large values to the system when they are freed.
 // - The semi-space sizes let the garbage of one burst of requests die before V8 promotes it. A maximum of 8 MiB
 //   gives 8% fewer writes, and 64 MiB no more than 32. The minimum keeps the young generation from shrinking when idle.
-// - Node.js 20 can stop V8's memory reducer only here. Other versions do not get that option, because a process with
-//   an unknown one does not start.
 
 const LARGE_PAGES = 'glibc.malloc.hugetlb=1';
 const SMALL_MEMORY_BYTES = 1024 * 1024 * 1024;
@@ -13,17 +11,12 @@ const FRUGAL = 'glibc.malloc.arena_max=1:glibc.malloc.mmap_threshold=524288:glib
 
 const YOUNG_GENERATION = ['--min-semi-space-size=8', '--max-semi-space-size=32'];
 
-const NO_MEMORY_REDUCER = process.version.startsWith('v20.') ? ['--no-memory-reducer'] : [];
-
 export const hasMemoryOptions = (options: readonly string[]): boolean =>
   options.some((option) => option.includes('semi-space-size'));
 
 /** Adds these to Node.js options. A semi-space size among them replaces both of ours. */
-export const memoryOptions = (options: readonly string[]): readonly string[] => [
-  ...NO_MEMORY_REDUCER.filter((option) => !options.includes(option)),
-  ...(hasMemoryOptions(options) ? [] : YOUNG_GENERATION),
-  ...options,
-];
+export const memoryOptions = (options: readonly string[]): readonly string[] =>
+  hasMemoryOptions(options) ? options : [...YOUNG_GENERATION, ...options];
 
 /** Adds `GLIBC_TUNABLES` to an environment, unless it has a value other than that of the unit and the image. */
 export const memoryEnvironment = <Env extends Readonly<Record<string, string | undefined>>>(

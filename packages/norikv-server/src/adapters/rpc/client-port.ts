@@ -20,7 +20,6 @@ import { sendClientError } from '../net/client-error.js';
 import { Http1Link, type Http2Connection, Http2Link } from '../net/client-links.js';
 import { handleCors } from '../net/cors.js';
 import { HEADER_BYTES_MAX, http1Limits, Listener, type ListenerOptions } from '../net/listener.js';
-import { offerOptions, serveWithoutOffer } from '../net/upgrade-offer.js';
 import { bearerToken } from '../requests/bearer-token.js';
 import { Gate, type GateOptions } from '../requests/gate.js';
 import type { Readiness } from '../requests/readiness.js';
@@ -94,7 +93,7 @@ const SESSION_MEMORY_MIB = 256;
 const HEADER_PAIRS_MAX = 64;
 /**
  * nghttp2 ends a connection that resets more streams. Its default, 1,000 and then 33 a second, is reached by an ordinary
- * client whose calls time out. Node.js 20 ignores these options, and keeps that default.
+ * client whose calls time out.
  */
 const RESET_LIMITS = { streamResetBurst: 100_000, streamResetRate: 10_000 };
 const TCP_KEEP_ALIVE_DELAY_MS = 60_000;
@@ -290,7 +289,11 @@ export class ClientPort implements Transport {
   }
 
   #createHttp1(): http.Server {
-    const server = http.createServer({ ...http1Limits(this.#limits.requestTimeoutMs), ...offerOptions(asksForFrames) });
+    // Other offers are ignored, such as the `Upgrade: h2c` that Java's HTTP client sends by default.
+    const server = http.createServer({
+      ...http1Limits(this.#limits.requestTimeoutMs),
+      shouldUpgradeCallback: asksForFrames,
+    });
     server.on('connection', (socket) => this.#gate.openSocket(socket));
     server.on('request', (request, response) => {
       this.#gate.count(request.socket, response);
@@ -303,11 +306,10 @@ export class ClientPort implements Transport {
       });
     });
     server.on('upgrade', (request, duplex, following) => {
-      // While a body is incomplete, Node.js 26 passes a wrapper of the socket, which emits errors of its own.
+      // While a body is incomplete, Node.js passes a wrapper of the socket, which emits errors of its own.
       const socket = duplex.on('error', ignore) as net.Socket;
       this.#listener.requests.handOver(socket, () => {
-        if (!asksForFrames(request)) serveWithoutOffer(server, request, socket, following);
-        else if (!socket.destroyed && this.#upgrades.accept(request, socket, following)) this.#streaming.add(socket);
+        if (!socket.destroyed && this.#upgrades.accept(request, socket, following)) this.#streaming.add(socket);
       });
     });
     server.on('clientError', (error, socket) => sendClientError(error, socket as net.Socket, this.#clock));

@@ -70,7 +70,7 @@ interface Failure {
 /**
  * Sends signed requests to one bucket, and retries transient failures with exponential backoff. Each attempt is signed
  * again, because signatures expire. Redirects are not followed, so credentials reach only the configured endpoint.
- * `aws4fetch` signs them, because the AWS SDK takes 11 MiB in 26 packages and is ending support for Node.js 20.
+ * `aws4fetch` signs them, because the AWS SDK takes 11 MiB in 26 packages.
  */
 export class S3Client {
   readonly #settings: S3Settings;

@@ -16,7 +16,7 @@ export const abortable = <T>(work: Promise<T>, signal: AbortSignal | undefined):
  * A controller that is also aborted when one of `signals` is, with its reason. It listens to them until it is aborted,
  * so the caller must abort it in the end, unless one of the signals is sure to.
  *
- * This replaces `AbortSignal.any`, which on Node.js 20 leaves an entry in each source signal for every call.
+ * This replaces `AbortSignal.any`, which on Node.js 26.0 leaves an entry in each source signal for every call.
  */
 export const linkedController = (...signals: readonly (AbortSignal | undefined)[]): AbortController => {
   const controller = new AbortController();

@@ -77,10 +77,7 @@ test('a connection that breaks right after its first request affects nothing els
   expect(uncaught).toEqual([]);
 });
 
-/** Node.js 20 cannot raise nghttp2's limit. */
-const HAS_FIXED_LIMIT = Number.parseInt(process.versions.node, 10) < 22;
-
-test.skipIf(HAS_FIXED_LIMIT)('a connection keeps its other calls while thousands are cancelled', async () => {
+test('a connection keeps its other calls while thousands are cancelled', async () => {
   const client = new PipelineClient(server.url);
   const get = async (firstId: number) => {
     client.send({ firstId, kinds: new Uint8Array([1]), keys: [utf8('a')] });

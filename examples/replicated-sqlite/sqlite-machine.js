@@ -49,7 +49,8 @@ export class SqliteMachine {
   /** Commits the rows and the index together, so that a crash can neither repeat nor skip a command. */
   apply(command, index) {
     const { db } = this;
-    const storeIndex = () => db.prepare('UPDATE raft SET applied_index = ?').run(index);
+    // Not `run`, which throws if the ID of the last inserted row is too large for a number.
+    const storeIndex = () => db.prepare('UPDATE raft SET applied_index = ?').all(index);
     db.exec('BEGIN');
     try {
       const [name, ...parameters] = Array.isArray(command) ? command : [];

@@ -81,7 +81,7 @@ final class RealNodeTests {
     fails(Code.ALREADY_EXISTS, db.putAsync(put.ifAbsent()));
     fails(Code.INVALID_ARGUMENT, db.putAsync(put.ttl(HOUR)));
     fails(Code.INVALID_ARGUMENT, db.putAsync(put.ifAbsent().ifVersion(first)));
-    fails(Code.INVALID_ARGUMENT, db.batchAsync(List.of(put)));
+    db.batch(List.of(put));
     db.writeAll(List.of(put));
     db.txn(Txn.create().write(put));
     db.update(Update.of("session", found -> found.orElseThrow().value() + "c").keepTtl());

@@ -57,7 +57,7 @@ abstract class ClientOptions {
   /**
    * Makes {@link #connect} only check the options, so that it needs no running node. The client connects in the
    * background, and each operation waits for a node until its deadline. It uses the cluster of the first node that
-   * responds, unless {@link #clusterId} names one.
+   * responds, unless {@link #clusterId(String)} names one.
    *
    * @param enabled false by default
    * @return this builder
@@ -102,7 +102,7 @@ abstract class ClientOptions {
   }
 
   /**
-   * Limits the keys and values of unsettled operations, like {@link #pendingOperationsMax}.
+   * Limits the keys and values of unsettled operations, like {@link #pendingOperationsMax(int)}.
    *
    * @param bytes the limit; 64 MiB by default
    * @return this builder

@@ -95,6 +95,8 @@ public final class NoriException extends RuntimeException {
 
   /** When the counter of a rejected increment expires, or 0. */
   private long expiresAtMs;
+
+  /** The last key that a failed scan had delivered. */
   private @Nullable ByteString lastKey;
 
   /** The key of a failed condition or increment. */

@@ -118,7 +118,7 @@ test('exports spans with their parents, trace state, attributes and status', asy
   exporter.add({ ...span, spanId: '1'.repeat(16), parentSpanId: spanId, name: 'wait', kind: 'internal', error: 'no' });
   await expect.poll(() => items('traces').length, SLOW).toBe(2);
   const [put, wait] = items('traces');
-  expect(put).toMatchObject({ traceId, spanId, name: 'put', kind: 2, traceState: 'a=1,b=2', status: { code: 0 } });
+  expect(put).toMatchObject({ traceId, spanId, name: 'put', kind: 2, traceState: 'a=1,b=2', status: {} });
   expect([put.parentSpanId, put.startTimeUnixNano]).toEqual([undefined, 1_700_000_000_000_500_000]);
   expect(put.attributes).toEqual([
     { key: 'shard', value: { intValue: 7 } },

@@ -8,7 +8,7 @@ import { type Position, SET_ID_LIMIT } from '../history/undo-mark.js';
 import type { UndoJournal } from '../repository/undo-journal.js';
 import type { UndoPlan } from './plan.js';
 import { type Progress, writeProgress } from './progress.js';
-import { actionAt, type Counts, leftStep, type Step } from './step.js';
+import { actionAt, type Counts, type Step } from './step.js';
 import type { PlanHeader } from './stored-plan.js';
 import { REQUEST_WEIGHT, weightOf } from './txn-sets.js';
 
@@ -62,6 +62,7 @@ interface Request {
 }
 
 interface Written {
+  readonly step: Step;
   readonly write: ConditionalWrite;
   readonly version: Version;
   /** The last change by another client that preceded it. */
@@ -203,7 +204,7 @@ export class UndoRun {
       const left = write.kind === 'put' ? version : undefined;
       this.counts[actionAt(steps[at]!, nowMs)]++;
       writeProgress({ key: write.key, isUndone: !this.#options.isBack, doubt: 'no', version: left }, this.#progress);
-      if (version !== undefined) this.#written.set(keyText(write.key), { write, version });
+      if (version !== undefined) this.#written.set(keyText(write.key), { step: steps[at]!, write, version });
     }
   }
 
@@ -247,16 +248,25 @@ export class UndoRun {
       }
       await scratch.backpressure();
     }
-    for (const { write, version, overtaken } of this.#written.values()) {
-      if (overtaken === undefined || write.kind !== 'put') continue;
-      // If the write found the key absent, the other client's value was deleted or had expired.
-      await target.write([repeatOf(write, version, write.ifVersion && overtaken)]);
-      if (write.ifVersion !== undefined) continue;
-      this.counts.restore--;
-      this.counts.changed++;
-      this.#left.push(leftStep(write.key));
-    }
+    for (const written of this.#written.values()) if (written.overtaken) await this.#repair(written, written.overtaken);
     this.#written.clear();
+  }
+
+  async #repair({ step, write, version }: Written, { kind, expiresAtMs }: ReportedChange): Promise<void> {
+    const { target } = this.#options;
+    const { key } = write;
+    if (write.kind === 'put') {
+      // If the write found the key absent, the other client's value was deleted or had expired.
+      await target.write([repeatOf(write, version, write.ifVersion && { expiresAtMs })]);
+      if (write.ifVersion !== undefined) return;
+    } else if (kind !== 'touch' || write.ifVersion === undefined) return;
+    else if (step.txn === 0)
+      await target.write([{ key, kind: 'put', ifVersion: undefined, value: step.expected!.value, expiresAtMs }]);
+    // Putting back one removed key would tear its set.
+    const action = write.kind === 'delete' && step.txn !== 0 ? 'overtaken' : 'changed';
+    this.counts[write.kind === 'put' ? 'restore' : 'remove']--;
+    this.counts[action]++;
+    this.#left.push({ ...step, action });
   }
 }
 
@@ -264,7 +274,7 @@ export class UndoRun {
 export const repeatOf = (
   { key, value }: Pick<ConditionalWrite, 'key' | 'value'>,
   { term, index }: Version,
-  touch: { readonly expiresAtMs?: number } | undefined,
+  touch: { readonly expiresAtMs?: number | undefined } | undefined,
 ): ConditionalWrite => ({
   key,
   value,

@@ -104,6 +104,9 @@ export class Selection {
     damage.isOfUndo &&= isUndo(origin);
     damage.txn = sets.join(damage.txn, origin.txn);
     if (origin.isPartial) sets.mark(origin.txn, 'outside');
+    // The requests of an unfinished undo are a part of a set, until all of them have been taken back.
+    if (this.#history.isUnfinished(origin.setId))
+      for (const mark of ['unfinished', 'undone'] as const) sets.mark(origin.txn, mark);
     const mayShareId = this.#history.mayShareId(change);
     const undo = origin.undo === 'maybe' && mayShareId ? origin.clientId : origin.setId;
     if (undo !== 0) this.#undos.set(undo, sets.join(this.#undos.get(undo) ?? 0, origin.txn));

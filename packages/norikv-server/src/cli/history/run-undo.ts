@@ -95,7 +95,7 @@ class UndoCommand {
     if (stored === undefined && (flags.goBack || flags.abandon)) {
       throw new CommandFailure(
         'NO_UNFINISHED_UNDO',
-        'No undo is unfinished. To take back one that has ended, back up, and undo the client that `norikv history` shows for it.',
+        'No undo is unfinished. To take back one that has ended, back up, and undo the client that `norikv history` shows for it. If that is unknown, give the two backups around the gap, and --allow-gaps.',
       );
     }
     if (flags.goBack || flags.abandon) {

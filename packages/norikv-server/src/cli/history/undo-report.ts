@@ -16,7 +16,7 @@ const REASONS: Readonly<Record<LeftReason, readonly [text: string, remedy?: stri
   transaction: ['another key of its transaction has changed or is left', '--partial-transactions undoes it'],
   lock: ['looks like a lock', '--include-locks undoes it'],
   gap: ['a gap may hide a later write or delete'],
-  overtaken: ['restored already, but a delete or touch just before may be unseen'],
+  overtaken: ['undone already, but a delete or touch just before may be lost'],
 };
 
 type Counts = Readonly<Record<Action, number>>;

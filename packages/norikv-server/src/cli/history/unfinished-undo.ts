@@ -84,10 +84,11 @@ export const describeTorn = (torn: UndoPlan['torn'] | undefined, verb?: string):
   return `Transaction${plural} ${names.join(', ')}${more} ${verb ?? tense} undone in part. `;
 };
 
-export const howToFinish = ({ torn, sets }: UndoPlan, hasRun: boolean): string => {
+export const howToFinish = ({ torn, sets, counts }: UndoPlan, hasRun: boolean): string => {
   const reasons = [...torn.keys()].map((txn) => sets.reasonToLeave(txn));
   if (reasons.includes('outside'))
     return 'The selection has only a part of it. Widen --prefix, or select all runs of an undo, which `norikv history` shows.';
+  if (counts.gap > 0) return `It cannot be finished, because a gap may hide later writes of ${counts.gap} keys.`;
   return hasRun || reasons.includes('transaction')
     ? 'To finish, repeat the command with --finish-transactions, and correct the keys that it leaves.'
     : 'To finish, repeat the command with --yes.';

@@ -75,6 +75,22 @@ test.each([
     );
 });
 
+test('an undo of an abandoned undo reports the set that it must leave (rule 26)', async () => {
+  const keys = Array.from({ length: 600 }, (_, at) => `left:${at}`);
+  const incident = await during('left', () => putAll(keys, 'bad'));
+  const abandoned = await during('left', () => undo('left', incident, interruptAfter(1)).catch(() => {}));
+  await good.put('left:0', 'good');
+  expect(await undo('left', abandoned)).toMatchObject({ restore: 0, torn: 1 });
+});
+
+test('a key that is touched just before its removal comes back with that expiry (rule 26)', async () => {
+  const incident = await during('kept', () => bad.put('kept:k', 'bad'));
+  const touch = ([{ kind }]) => kind === 'delete' && good.touch('kept:k', { ttlMs: HOUR_MS });
+  expect(await undo('kept', incident, touch)).toMatchObject({ remove: 0, left: ['kept:k'] });
+  const { entries } = await good.page({ prefix: 'kept:', withExpiry: true, as: 'text' });
+  expect(entries).toMatchObject([{ value: 'bad', expiresAtMs: expect.any(Number) }]);
+});
+
 test('going back reports a set that was torn before its plan (rule 26)', async () => {
   const keys = Array.from({ length: 1200 }, (_, at) => `before:${at}`);
   const incident = await during('before', () =>

@@ -11,7 +11,7 @@ const WINDOW_MS = 10_000;
 const SAMPLE_INTERVAL_MS = 1000;
 /** How long a condition must last before it is reported. */
 const PENDING_MS = FAILOVER_MS;
-/** A condition that returns within this time is the same problem, and is reported again at once. */
+/** A condition that returns within this time is reported again at once. */
 const REMEMBERED_MS = 15_000;
 /** These are rates over the window, so they must also hold since the previous sample. */
 const RATES: readonly ProblemCode[] = ['DISK_SLOW', 'WRITES_STALL', 'OVERLOADED', 'SHARD_HOT', 'REQUESTS_FAIL'];
@@ -25,7 +25,9 @@ const JUMP_MS = 1000;
 /** Times are monotonic. */
 interface ActiveCondition {
   condition: Condition;
-  readonly sinceMs: number;
+  readonly firstMs: number;
+  /** When it last began. An intermittent load keeps its first start. */
+  sinceMs: number;
   lastMs: number;
 }
 
@@ -37,7 +39,7 @@ interface ActiveCondition {
  *
  * 1. is reported only while the latest sample shows it, and once its first detection is `PENDING_MS` old;
  * 2. counts as progress, without advice, for as long as planned work explains it;
- * 3. keeps its start if it returns within `REMEMBERED_MS`.
+ * 3. is reported again at once if it returns within `REMEMBERED_MS`.
  *
  * All durations use the monotonic clock.
  */
@@ -65,8 +67,10 @@ export class ConditionEvaluator {
       const id = idOf(condition);
       if (isRate(condition) && !recent.includes(id)) continue;
       const seen = this.#seen.get(id);
-      if (seen === undefined) this.#seen.set(id, { condition, sinceMs: atMs, lastMs: atMs });
+      if (seen === undefined) this.#seen.set(id, { condition, firstMs: atMs, sinceMs: atMs, lastMs: atMs });
       else {
+        const isLoad = isRate(condition) || condition.code === 'PROCESS_BUSY';
+        if (!isLoad && seen.lastMs !== last?.monotonicMs) seen.sinceMs = atMs;
         seen.condition = condition;
         seen.lastMs = atMs;
       }
@@ -97,7 +101,7 @@ export class ConditionEvaluator {
   get problems(): Problem[] {
     const latestMs = this.#input.at(-1)?.monotonicMs;
     const reported = [...this.#seen.values()].filter(
-      ({ sinceMs, lastMs }) => lastMs - sinceMs >= PENDING_MS && lastMs === latestMs,
+      ({ firstMs, lastMs }) => lastMs - firstMs >= PENDING_MS && lastMs === latestMs,
     );
     const flapping = new Set(
       reported.flatMap(({ condition }) => (condition.code === 'NODE_FLAPS' ? [condition.subject] : [])),

@@ -30,9 +30,11 @@ export const describeTolerance = (tolerance: number): string => {
   return `survives ${tolerance} node ${tolerance === 1 ? 'failure' : 'failures'}`;
 };
 
-/** A sentence after a space. Empty while a group has no leader, and if no node reports what the cluster survives. */
+/** A sentence after a space. Empty while a group has no leader, and while the nodes' reports do not agree with that. */
 export const describeSurvival = ({ nodes, groups }: Pick<ClusterReport, 'nodes' | 'groups'>): string => {
   const tolerances = nodes.flatMap(({ report }) => report?.replication?.failureTolerance ?? []);
   if (tolerances.length === 0 || leaderlessCount(groups) > 0) return '';
-  return ` The cluster ${describeTolerance(Math.min(...tolerances))}.`;
+  const least = Math.min(...tolerances);
+  const isUnsettled = least < 0 || (least > 0 && nodes.some(({ report }) => report?.ready === false));
+  return isUnsettled ? '' : ` The cluster ${describeTolerance(least)}.`;
 };

@@ -60,6 +60,9 @@ export class NodeMonitor {
   }
 
   record(event: VizEvent): void {
+    // A decommissioned node just exits, which gossip takes for a crash.
+    const isOfFailure = event.type === 'swim.suspect' || event.type === 'swim.confirm';
+    if (isOfFailure && this.#last?.nodes.every(({ nodeId, leaving }) => nodeId !== event.memberId || leaving)) return;
     this.#events.record(event);
   }
 

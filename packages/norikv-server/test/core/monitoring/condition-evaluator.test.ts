@@ -131,6 +131,11 @@ test.each([
   expect([10, 11, 12].map((seconds) => codesOf(seconds, input))).toEqual([codes, [], codes]);
 });
 
+test('an outage that follows another has its own start', () => {
+  const input = (second: number) => (second === 10 ? {} : clusterOf(['alive', 'alive', 'left']));
+  expect(diagnose(12, input).map(({ sinceMs }) => sinceMs)).toEqual([11_000, 11_000]);
+});
+
 test('reports a flapping node as NODE_FLAPS', () => {
   const flapping = (s: number) => ({ nodes: (s % 20 < 10 ? THREE : clusterOf(['alive', 'suspect', 'alive'])).nodes });
   expect(diagnose(80, flapping)).toMatchObject([{ code: 'NODE_FLAPS', message: expect.stringMatching(/n2 .*times/) }]);

@@ -27,7 +27,7 @@ const summaryOf = ({ problems, nodes }: ClusterReport): Summary => {
 
 const serviceOf = ({ nodes, groups }: ClusterReport): string => {
   const lost = leaderlessCount(groups);
-  const unready = nodes.filter(({ report }) => report?.ready === false).length;
+  const unready = nodes.filter(({ report }) => report?.ready !== true).length;
   if (lost === 0 && 2 * unready > nodes.length) return 'Most nodes are not ready, so requests may have to wait.';
   const effect = lost === 0 ? '' : ` ${lost === 1 ? 'Its' : 'Their'} keys cannot be read or written.`;
   return `${describeAvailability(groups)}.${effect}${describeSurvival({ nodes, groups })}`;

@@ -40,7 +40,11 @@ export const Overview = ({ model }: { readonly model: Model }) => {
         <Tile name="Errors/s" value={count(sum(({ failures }) => failures))} />
         <Tile
           name="Highest disk usage"
-          value={share(most(({ diskBytes, diskFreeBytes }) => 1 - diskFreeBytes / Math.max(1, diskBytes)))}
+          value={
+            latest.length === 0
+              ? 'unknown'
+              : share(most(({ diskBytes, diskFreeBytes }) => 1 - diskFreeBytes / Math.max(1, diskBytes)))
+          }
         />
       </dl>
       <dl class="tiles">

@@ -163,6 +163,7 @@ const interrupt = async (variables = {}) => {
     await run('backup b');
   }
   const undo = 'undo --yes --from b --prefix t: --since b1 --until latest --token-file operator.token';
+  const beforeUndo = new Date().toISOString();
   const child = launch(undo.split(' '), env, cwd);
   const closed = once(child, 'close');
   for await (const { changes } of db.watch({ key: 't:0' })) if (changes.length > 0) break;
@@ -173,7 +174,7 @@ const interrupt = async (variables = {}) => {
     for await (const { value } of db.scan({ prefix: 't:', as: 'text' })) found.add(value);
     return [...found].sort();
   };
-  return { ...context, undo, add, values };
+  return { ...context, undo, add, values, beforeUndo };
 };
 
 test("every repeat fails over a torn transaction, until it goes back, without an admin's token (rule 26)", async () => {
@@ -219,10 +220,11 @@ test.each([
   ['without the logs', undefined],
   ['after a gap', 'backup b --full'],
 ])('a new plan finds the set that an abandoned one has torn, %s (rule 26)', async (_, backUp) => {
-  const { run, undo, values } = await interrupt();
+  const { run, undo, values, beforeUndo } = await interrupt();
   const again = `${undo.replace('latest', 'b2')} --allow-gaps`;
-  await run('undo --from b --abandon --yes', 7);
+  expect(await run('undo --from b --abandon --yes', 7)).toContain('--since b1 --until b2 --finish-transactions`');
   if (backUp) await run(backUp);
+  if (backUp) expect(await run(again.replace('b2', beforeUndo), 7)).toContain('is undone in part');
   expect(await run(again, 7)).toContain('is undone in part');
   await run(`${again} --finish-transactions`);
   expect(await values()).toEqual(['1', '20']);

@@ -159,7 +159,14 @@ export class Remainder {
     sequel: Sequel | undefined,
   ): LeftReason | undefined {
     const { last, previous } = sequel ?? {};
-    if (expected === undefined || (sequel && (last?.kind !== 'put' || !isSame(last.after, expected)))) return undefined;
+    if (expected === undefined) {
+      // A removal would have overtaken a touch. No repair puts a removed key back, because that could tear its set.
+      const mayHideTouch = last?.isInGap
+        ? last.before !== undefined
+        : last?.kind === 'delete' && previous?.kind === 'touch';
+      return doubt !== 'no' && target !== undefined && (sequel === undefined || mayHideTouch) ? 'overtaken' : undefined;
+    }
+    if (sequel && (last?.kind !== 'put' || !isSame(last.after, expected))) return undefined;
     // Only the logs show the delete of an absent key. A run has looked for touches before it records an outcome.
     if ((last === undefined || isUnknown(last)) && !live(target, this.#nowMs)) return 'overtaken';
     if (last?.isInGap) return doubt === 'no' ? undefined : 'overtaken';

@@ -138,7 +138,8 @@ export class Selection {
     this.#damage = undefined;
     this.#isSelectedInGap = false;
     const step = { key, action, txn, expected, target };
-    if (damage.unmarked && txn !== 0) this.plan.sets.addUnmarked(txn, weightOf(step));
+    const isSetBack = damage.unmarked !== undefined || (damage.isUnattributed && areAlike(expected, target));
+    if (isSetBack && txn !== 0) this.plan.sets.addUnmarked(txn, weightOf(step));
     else if (damage.later === 'nothing' && damage.undos.length === 0) this.plan.sets.mark(txn, 'untouched');
     this.plan.add(step);
   }

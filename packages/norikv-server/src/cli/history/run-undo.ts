@@ -32,6 +32,7 @@ import {
 import { countsJson, countsText, keysText, planWarnings, printSteps, writersText } from './undo-report.js';
 import { UndoWork } from './undo-work.js';
 import {
+  commandOf,
   describeTorn,
   howToAbandon,
   howToFinish,
@@ -246,7 +247,7 @@ class UndoCommand {
       throw undoIncomplete(`${error.message} So it is unknown which transactions are undone in part.`);
     if (torn!.size > 0)
       throw undoIncomplete(
-        `${describeTorn(torn)}Correct the keys, or undo the same writes with --finish-transactions.`,
+        `${describeTorn(torn)}Correct the keys, or run ${commandOf(this.#flags, this.#stored!, '--finish-transactions')}.`,
       );
   }
 

@@ -51,17 +51,18 @@ export const isRepeat = (flags: UndoFlags, { options, startedMs }: StoredHeader)
 export const undoIncomplete = (message: string): CommandFailure =>
   new CommandFailure('UNDO_INCOMPLETE', message, EXIT.incomplete);
 
-export const otherUndo = (flags: UndoFlags, { options, startedMs }: StoredHeader): CommandFailure => {
+/** The command of a stored plan. Its period is exact, which the typed one may not be after another backup. */
+export const commandOf = (flags: UndoFlags, { options }: StoredHeader, ...more: string[]): string => {
   const { prefix, client, since, until } = options;
-  const selection = [
-    prefix === '' ? '--all' : `--prefix ${quoted(prefix)}`,
-    `--since ${since} --until ${until}`,
-    ...(client.length > 0 ? [`--client ${client.join()}`] : []),
-  ].join(' ');
-  return undoIncomplete(
-    `An undo with another selection began at ${formatTime(startedMs)} and is unfinished. To finish it, run ${commandWith(flags, selection)}. ${howToGoBack(flags)}`,
-  );
+  const keys = prefix === '' ? '--all' : `--prefix ${quoted(prefix)}`;
+  const clients = client.length > 0 ? [`--client ${client.join()}`] : [];
+  return commandWith(flags, [keys, `--since ${since} --until ${until}`, ...clients, ...more].join(' '));
 };
+
+export const otherUndo = (flags: UndoFlags, header: StoredHeader): CommandFailure =>
+  undoIncomplete(
+    `An undo with another selection began at ${formatTime(header.startedMs)} and is unfinished. To finish it, run ${commandOf(flags, header)}. ${howToGoBack(flags)}`,
+  );
 
 const commandWith = (flags: UndoFlags, options: string): string =>
   `\`${['norikv undo --from', quoted(flags.from), ...keyFlagsOf(flags), options].join(' ')}\``;
@@ -88,7 +89,8 @@ export const howToFinish = ({ torn, sets, counts }: UndoPlan, hasRun: boolean): 
   const reasons = [...torn.keys()].map((txn) => sets.reasonToLeave(txn));
   if (reasons.includes('outside'))
     return 'The selection has only a part of it. Widen --prefix, or select all runs of an undo, which `norikv history` shows.';
-  if (counts.gap > 0) return `It cannot be finished, because a gap may hide later writes of ${counts.gap} keys.`;
+  if (counts.gap > 0)
+    return `A gap may hide later writes of ${counts.gap} keys. --finish-transactions would leave those for you to correct, so use it only if the other direction fails too.`;
   return hasRun || reasons.includes('transaction')
     ? 'To finish, repeat the command with --finish-transactions, and correct the keys that it leaves.'
     : 'To finish, repeat the command with --yes.';

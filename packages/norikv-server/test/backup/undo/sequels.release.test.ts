@@ -75,6 +75,19 @@ test.each([
     );
 });
 
+test.each([[[]], [['--full']]])(
+  'a touch that a killed removal may have overtaken is listed (%j) (rule 26)',
+  async (options) => {
+    const name = `removed${options.length}`;
+    const key = `${name}:k`;
+    const incident = await during(name, () => bad.put(key, 'bad'));
+    const { apply } = await planOf(name, `${name}:`, incident);
+    await expect(apply(() => good.touch(key, { ttlMs: HOUR_MS }), interruptAfter(0))).rejects.toThrow('lost');
+    await backUp(name, ...options);
+    expect(await undo(name, incident)).toMatchObject({ overtaken: 1, left: [key] });
+  },
+);
+
 test('an undo of an abandoned undo reports the set that it must leave (rule 26)', async () => {
   const keys = Array.from({ length: 600 }, (_, at) => `left:${at}`);
   const incident = await during('left', () => putAll(keys, 'bad'));

@@ -11,6 +11,13 @@ import { embedLz4 } from './embed-lz4.mjs';
 const root = resolve(import.meta.dirname, '../..');
 const server = join(root, 'packages/norikv-server');
 
+/** The sources, by the name of the built file. The package `norikv` has its entry points in the same folder. */
+export const PROGRAMS = {
+  launcher: { launch: 'cli/launch.ts' },
+  commands: { 'cli-keys': 'cli/keys-main.ts', 'cli-tools': 'cli/tools-main.ts' },
+  threads: { 'test-node': 'testing/node-thread.ts', 'test-certificates': 'testing/certificates-thread.ts' },
+};
+
 /** @param {string} outdir the folder with cli.js */
 export async function buildPrograms(outdir, { hasChecks = false } = {}) {
   const { dependencies } = JSON.parse(readFileSync(join(server, 'package.json'), 'utf8'));
@@ -38,16 +45,13 @@ export async function buildPrograms(outdir, { hasChecks = false } = {}) {
       tsconfig: join(root, 'tsconfig.json'),
       ...options,
     });
-  await buildEach({ launch: 'cli/launch.ts' });
+  await buildEach(PROGRAMS.launcher);
   await buildEach(
-    { keys: 'cli/keys-main.ts', tools: 'cli/tools-main.ts' },
+    PROGRAMS.commands,
     // An `import('node:http')` would load the implementation of fetch.
     { plugins: [connectWithoutFetch], supported: { 'dynamic-import': false } },
   );
-  await buildEach(
-    { 'test-node': 'testing/node-thread.ts', 'test-certificates': 'testing/certificates-thread.ts' },
-    { plugins: [embedLz4] },
-  );
+  await buildEach(PROGRAMS.threads, { plugins: [embedLz4] });
 }
 
 if (import.meta.url === pathToFileURL(process.argv[1]).href) await buildPrograms('dist');

@@ -12,6 +12,8 @@ import { writeCommonJs } from '../../scripts/build/commonjs.mjs';
 // @ts-expect-error a script without declarations
 import { BUILT_IN } from '../../scripts/build/dependencies.mjs';
 // @ts-expect-error a script without declarations
+import { PROGRAMS } from '../../scripts/build/programs.mjs';
+// @ts-expect-error a script without declarations
 import { outdatedFiles } from '../../scripts/release/version.mjs';
 import { filesBelow, type Manifest, readText, root, workspacePackages } from '../support/workspace.js';
 
@@ -23,6 +25,11 @@ interface RootManifest extends Manifest {
 const manifest = JSON.parse(readText('package.json')) as RootManifest;
 const published = workspacePackages().filter((each) => each.manifest.private !== true);
 const entries = entriesOfBundle() as { readonly subpath: string; readonly file: string }[];
+
+test('no entry point overwrites another, or a program', () => {
+  const files = [...entries.map(({ file }) => file), ...Object.values(PROGRAMS).flatMap(Object.keys)];
+  expect(files.filter((file, at) => files.indexOf(file) !== at)).toEqual([]);
+});
 
 test('it exports what each package exports, with types, for ES modules and CommonJS', () => {
   const exported = Object.fromEntries(

@@ -2,8 +2,8 @@
 
 /** The commands of key-commands.ts and tool-commands.ts. */
 const SMALL_PROGRAMS = {
-  './keys.cjs': ['put', 'get', 'delete', 'scan', 'increment', 'touch'],
-  './tools.cjs': ['txn', 'watch', 'lock', 'status', 'usage', 'check'],
+  './cli-keys.cjs': ['put', 'get', 'delete', 'scan', 'increment', 'touch'],
+  './cli-tools.cjs': ['txn', 'watch', 'lock', 'status', 'usage', 'check'],
 };
 const GLOBAL_OPTION = /^(?:-o|--(?:endpoints|output|timeout-ms|certs-dir|token-file)(=.*)?)$/;
 

@@ -397,14 +397,15 @@ export abstract class KeyedStore {
   /**
    * Deletes all keys in a range by writing one range tombstone, so the cost does not depend on the range's size.
    * Compaction frees the space, and drops fully covered tables without reading them.
-   * `{ gte: new Uint8Array(0) }` deletes everything.
+   * `{ gte: '' }` deletes everything.
    * @throws LsmError `LSM_INVALID_ARGUMENT` if no bound is given, or one is undefined, or the prefix is empty
    */
-  deleteRange(range: KeyBounds, options?: Omit<WriteOptions, 'ttlMs'>): Promise<void> {
+  deleteRange(range: KeyBounds, options?: Omit<WriteOptions, 'ttlMs'>, extra?: never): Promise<void> {
     try {
       this.#assertOpen();
       checkRange(range, DELETED_RANGE);
       checkOptions(options, DELETE_RANGE);
+      if (extra !== undefined) refuseSurplus();
       return this.batch([{ ...withOwnBounds(range), type: 'deleteRange' }], options);
     } catch (error) {
       return Promise.reject(error);
@@ -416,10 +417,11 @@ export abstract class KeyedStore {
    * Conditions are evaluated against the state before the batch.
    * @throws LsmError `LSM_CONDITION_FAILED`, `LSM_UNKNOWN_KEYSPACE`; nothing is written then
    */
-  batch(operations: readonly BatchOperation[], options?: WriteOptions): Promise<void> {
+  batch(operations: readonly BatchOperation[], options?: WriteOptions, extra?: never): Promise<void> {
     try {
       this.#assertOpen();
       checkOptions(options, BATCH);
+      if (extra !== undefined) refuseSurplus();
       return this.#database.writeBatch(operations, options, this.#scope);
     } catch (error) {
       return Promise.reject(error);

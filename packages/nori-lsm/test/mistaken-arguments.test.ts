@@ -32,6 +32,8 @@ test('Lsm refuses a surplus argument, an undefined keyspace, and an unset bound 
   await lsm.put('a', 'old');
   await expect(lsm.put('a', 'new', undefined, { ifAbsent: true })).rejects.toThrow('too many arguments');
   await expect(lsm.delete('a', {}, { ifVersion: 9 })).rejects.toThrow('too many arguments');
+  await expect(lsm.batch([], {}, { ttlMs: 9 })).rejects.toThrow('too many arguments');
+  await expect(lsm.deleteRange({ prefix: 'a' }, {}, { limit: 1 })).rejects.toThrow('too many arguments');
   await expect(lsm.batch([{ type: 'delete', key: 'a', keyspace: undefined }])).rejects.toThrow('keyspace');
   for (const range of [{ gte: 'a', lt: undefined }, { gt: undefined, lt: 'b' }, { gte: '' }]) {
     expect(() => [...lsm.scanSync(range)]).toThrow('is undefined');
@@ -56,6 +58,7 @@ test.each([
   const del = { type: 'del', key: 'a' };
   const mistakes = [
     ['is empty', () => db.clear({ gte: '' })],
+    ['true or false', () => db.clear({ limit: 1, reverse: 'false' })],
     ['is empty', () => db.clear({ gt: Buffer.alloc(0), lt: '~' })],
     ['undefined', () => db.keys({ gte: 'a', lt: undefined })],
     ['undefined', () => db.values({ gt: null })],
@@ -89,9 +92,9 @@ test('Lsm refuses an empty lower bound or a TTL of a delete, and an undefined sn
   const { lsm } = await open();
   await lsm.put('a', 'old');
   const mistakes = [
-    ['is empty', () => lsm.deleteRange({ gte: '' })],
+    ['is empty', () => lsm.deleteRange({ gte: '', lt: '~' })],
     ['is empty', () => lsm.batch([{ type: 'deleteRange', gt: '', lt: '~' }])],
-    ['is empty', () => lsm.ingest([], { replace: { gte: '' } })],
+    ['is empty', () => lsm.ingest([], { replace: { gt: '' } })],
     ['ttlMs', () => lsm.delete('a', { ttlMs: 5000 })],
     ['ttlMs', () => lsm.deleteRange({ prefix: 'a' }, { ttlMs: 5000 })],
     ['ttlMs', () => lsm.batch([{ type: 'delete', key: 'a', ttlMs: 5000 }])],
@@ -100,4 +103,6 @@ test('Lsm refuses an empty lower bound or a TTL of a delete, and an undefined sn
   ];
   for (const [message, call] of mistakes) await expect(async () => call(), String(call)).rejects.toThrow(message);
   expect(await lsm.getString('a')).toBe('old');
+  await lsm.deleteRange({ gte: '' });
+  expect(await lsm.get('a')).toBeUndefined();
 });

@@ -104,7 +104,8 @@ export class KeyvNori extends EventEmitter {
    * A value that is too large becomes a cache miss: the key is deleted, and the result is false.
    * @param ttl in milliseconds
    */
-  async set(key: string, value: string, ttl?: number): Promise<boolean> {
+  async set(key: string, value: string, ttl?: number, extra?: never): Promise<boolean> {
+    if (extra !== undefined) throw invalidArgument('set takes no options, so nothing was written');
     if (typeof value !== 'string') throw invalidArgument('Keyv must serialize values to strings');
     if (Number.isNaN(ttl) || typeof (ttl ?? 0) !== 'number')
       throw invalidArgument('The TTL must be a number of milliseconds');

@@ -144,6 +144,7 @@ test('refuses options and a TTL that it would ignore', async () => {
   expect(await store.has('k')).toBe(false);
   await expect(store.clear('k')).rejects.toThrow('no argument');
   await expect(store.delete('a', 'b')).rejects.toThrow('deleteMany');
+  await expect(store.set('a', 'b', 5000, { nx: true })).rejects.toThrow('no options');
 });
 
 test('serves cache-manager from an address, and closes only a client of its own', async () => {

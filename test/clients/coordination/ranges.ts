@@ -30,7 +30,8 @@ export const RANGES: readonly CoordinationCase[] = [
     name: 'a range delete removes the keys of a scan, and refuses a range that may be too wide by mistake',
     async run({ untagged: db, raw }) {
       await Promise.all([...'abcdef'].map((key) => db.put(key, '')));
-      for (const range of [{}, { prefix: '' }, { prefix: db.prefix, start: '' }, { prefix: db.prefix, end: 'c' }]) {
+      const open = [{}, { prefix: '' }, { start: db.prefix }, { after: db.prefix }, { end: db.prefix }];
+      for (const range of [...open, { prefix: db.prefix, start: '' }, { prefix: db.prefix, end: 'c' }]) {
         await raw.fails({ op: 'deleteRange', ...range }, 'INVALID_ARGUMENT');
       }
       expect(await db.call({ op: 'count', prefix: '', after: 'd' })).toEqual({ count: 2 });

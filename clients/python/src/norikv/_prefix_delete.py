@@ -26,8 +26,8 @@ def range_to_delete(prefix: Bytes, start: Bytes | None, start_after: Bytes | Non
     for name, bound in (("prefix", prefix), ("start", start), ("start_after", start_after), ("end", end)):
         if bound in (None, "", b""):
             raise missing(name, bound, "For an open end, omit it")
-    if prefix is start is start_after is end is OMITTED:
-        raise error("INVALID_ARGUMENT", "delete_range needs a prefix or a bound. For all keys, use delete_prefix")
+    if prefix is OMITTED and (start is start_after is OMITTED or end is OMITTED):
+        raise error("INVALID_ARGUMENT", "delete_range needs a prefix or both bounds. For all keys, use delete_prefix")
     return scan_request(prefix, start, start_after, end)
 
 

@@ -35,6 +35,9 @@ export const checkClear = (options: unknown = {}, extra?: unknown): void => {
   if (isObject(options) && 'limit' in options && !isLimit(options.limit)) {
     throw levelErrorOf(invalid('Nothing was deleted: the limit of clear must be an integer'));
   }
+  if (isObject(options) && typeof options.reverse === 'string') {
+    throw levelErrorOf(invalid('Nothing was deleted: reverse must be true or false, not text'));
+  }
   if (!isObject(options) || BOUND_NAMES.some((name) => name in options && options[name] == null)) {
     throw levelErrorOf(invalid('Nothing was deleted: clear takes an object whose bounds, if given, have values'));
   }

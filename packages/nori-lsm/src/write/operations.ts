@@ -25,7 +25,7 @@ import { WriteBatch } from './write-batch.js';
 /** The value of a delete. */
 export const NO_VALUE = new Uint8Array(0);
 
-const TO_DELETE_ALL = 'Use { gte: new Uint8Array(0) } to delete everything';
+const TO_DELETE_ALL = "Use { gte: '' } alone to delete everything";
 
 /** Receives the operations of a batch: a WAL record, or a `WriteBatch`. */
 export interface OperationSink {
@@ -127,7 +127,7 @@ export const deletedRange = (
   if (unset !== undefined) throw invalid(`Nothing was deleted: the bound ${unset} is undefined. For none, omit it`);
   if (given.length === 0) throw invalid(`A range delete requires a bound or a prefix. ${TO_DELETE_ALL}`);
   // Empty bytes are valid, because a damaged range may begin with them.
-  if (bounds.gte === '' || bounds.gt === '') {
+  if ((bounds.gte === '' && given.length > 1) || bounds.gt === '') {
     throw invalid(`Nothing was deleted: the lower bound is empty. For none, omit it. ${TO_DELETE_ALL}`);
   }
   const range = rangeOf(bounds);

@@ -504,8 +504,8 @@ export abstract class BaseClient {
   }
 
   /**
-   * Like {@link deletePrefix}, for the keys that a scan of this range would yield. It needs a prefix or a bound, and
-   * refuses one that is undefined or empty.
+   * Like {@link deletePrefix}, for the keys that a scan of this range would yield. It needs a prefix or both bounds,
+   * and refuses one that is undefined or empty.
    */
   async deleteRange(options: DeleteRangeOptions, extra?: never): Promise<number> {
     checkDeleteRange(checkCall(options ?? {}, DELETE_RANGE, extra));

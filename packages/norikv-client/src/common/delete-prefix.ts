@@ -28,8 +28,8 @@ export const checkDeleteRange = (range: KeyRange): void => {
   const given = (['prefix', 'gte', 'gt', 'lte', 'lt'] as const).filter((name) => name in range);
   const unset = given.find((name) => range[name] === undefined || range[name]?.length === 0);
   if (unset) throw invalidArgument(`${unset} is undefined or empty, so nothing was deleted. For an open end, omit it`);
-  if (given.length === 0)
-    throw invalidArgument('deleteRange needs a prefix or a bound. For all keys, use deletePrefix');
+  if (!(range.prefix ?? ((range.gte ?? range.gt) && (range.lte ?? range.lt))))
+    throw invalidArgument('deleteRange needs a prefix or both bounds. For all keys, use deletePrefix');
 };
 
 /**

@@ -55,6 +55,8 @@ export const deleteCommand = (): Command =>
 
 const rangeOf = ({ prefix, start, after, end }: DeleteFlags): TextRange => {
   if (start && after) throw usageFailure('--start and --after are mutually exclusive');
+  if (!prefix && !(start ?? after) !== !end)
+    throw usageFailure('a single bound needs --prefix, so that it spares the keys of others; nothing was deleted');
   return {
     ...(prefix && { prefix }),
     ...(start && { gte: start }),

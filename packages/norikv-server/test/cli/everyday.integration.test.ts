@@ -55,7 +55,7 @@ test('scan and delete take bounds, and a failed condition exits with 8', async (
   const body = JSON.stringify([...'abcd'].map((key) => ({ op: 'put', key, value: '' })));
   expect((await fetch(`${cluster.httpEndpoints[0]}/kv/?atomic=true`, { method: 'POST', body })).status).toBe(200);
   expect(run('scan --keys-only --reverse --start b --end d').stdout).toBe('c\nb\n');
-  expect(run('delete --after a --end=').status).toBe(2);
+  for (const bounds of ['--after a --end=', '--after a', '--end d']) expect(run(`delete ${bounds}`).status).toBe(2);
   expect(run('delete --after a --end d').stdout).toBe('OK 2 deleted\n');
   const remove = (query: string) => fetch(`${cluster.httpEndpoints[0]}/kv/?${query}`, { method: 'DELETE' });
   for (const query of ['all=true&end=', 'prefix=a&end=z']) expect((await remove(query)).status).toBe(400);

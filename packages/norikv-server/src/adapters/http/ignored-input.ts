@@ -43,6 +43,7 @@ export const refuseIgnoredHeaders = ({ headers }: IncomingMessage, refusal?: str
 
 /** For a request that takes only a query. @throws what `sendFailure` responds to */
 export const refuseBody = async (response: ServerResponse, context: RouteContext): Promise<void> => {
+  if ('prefix' in response.req.headers) throw invalid('Prefix is no header: pass prefix in the query');
   const hasBody =
     response.req.headers['transfer-encoding'] === undefined
       ? announcedLength(response.req) > 0

@@ -76,6 +76,10 @@ test.each([...WRITES, ...SELECTING].filter(({ hasBody }) => !hasBody))(
   },
 );
 
+test.each(SELECTING)('$method $path refuses a prefix as a header', async (route) => {
+  expect(await send(route.method, targetOf(route), { prefix: 'a' })).toMatch(/^400 .*no header/);
+});
+
 test.each(ROUTES.filter(({ hasBody }) => hasBody))(
   '$method $path refuses an encoded body',
   async ({ method, path }) => {

@@ -436,7 +436,7 @@ public final class NoriClient implements AutoCloseable {
    * Deletes the keys of a scan, in the manner of {@link #deletePrefix(String)}:
    * {@code db.deleteRange(db.scan().prefix("log:").before("log:2026"))}.
    *
-   * @param keys a scan with a prefix or a bound, and without a limit
+   * @param keys a scan with a prefix or both bounds, and without a limit
    * @return the number of keys deleted
    */
   public long deleteRange(Scan keys) {

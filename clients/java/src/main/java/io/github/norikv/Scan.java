@@ -230,9 +230,9 @@ public final class Scan implements Iterable<Entry> {
   /** An unset variable must not widen the range. */
   ScanRequest.Builder rangeToDelete() {
     ScanBounds.check(request);
-    boolean isAll = request.getPrefix().isEmpty() && !request.hasStart() && !request.hasEnd();
-    if (isAll || request.hasStart() && request.getStart().isEmpty() || limit != Long.MAX_VALUE) {
-      throw NoriException.invalid("deleteRange needs a prefix or a bound, and takes no limit or empty bound");
+    boolean isOpen = request.getPrefix().isEmpty() && !(request.hasStart() && request.hasEnd());
+    if (isOpen || request.hasStart() && request.getStart().isEmpty() || limit != Long.MAX_VALUE) {
+      throw NoriException.invalid("deleteRange needs a prefix or both bounds, and takes no limit or empty bound");
     }
     if (!(sources.get() instanceof ScanSource.Direct)) {
       throw NoriException.invalid("deleteRange is no part of a snapshot or transaction; pass a scan of the client");

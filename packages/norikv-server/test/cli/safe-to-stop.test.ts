@@ -69,6 +69,9 @@ test('a view that names the meta voters blocks exactly those whose stop would co
   const statuses = new Map(IDS.map((id) => [id, id === 'n1' ? undefined : READY]));
   expect(obstaclesToStop(view, statuses, 'n4')).toEqual(['The meta group could lose its majority: n1 is not ready.']);
   expect(obstaclesToStop(view, statuses, 'n5')).toEqual([]);
+  expect(obstaclesToStop(view, statuses, 'n1')).toEqual([]);
+  statuses.set('n4', { ready: false, problems: [] });
+  expect(obstaclesToStop(view, statuses, 'n4')).toEqual(['The meta group could lose its majority: n1 is not ready.']);
 });
 
 test.each([

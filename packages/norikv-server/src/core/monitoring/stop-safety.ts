@@ -68,9 +68,10 @@ export const stopObstacles = (placement: Placement, statuses: MemberStatuses, ho
     }
     return [...new Set(obstacles)];
   }
-  // No group depends on a node that is not ready. It may itself be the one that leaders report as behind.
-  if (!placement.nodes.some((node) => stops(node.nodeId) && isReady(node.nodeId))) return obstacles;
+  // A node that is not ready still votes in the meta group.
   obstacles.push(...metaObstacles(placement, host, isReady));
+  // No data group depends on such a node, which may itself be the one that leaders report as behind.
+  if (!placement.nodes.some((node) => stops(node.nodeId) && isReady(node.nodeId))) return obstacles;
   // A damaged node is ready, but depends on the intact ones. Its own repair may need a stop, as for a larger disk.
   const isDamaged = [...statuses].some(
     ([id, status]) => stops(id) && status?.problems.some(({ code }) => code === 'REPLICA_DAMAGED'),
@@ -106,7 +107,7 @@ const linkObstacles = (statuses: MemberStatuses, remains: (id: MemberId) => bool
 
 const metaObstacles = ({ nodes }: Placement, host: HostId, isReady: (id: MemberId) => boolean): string[] => {
   const voters = nodes.filter(({ metaVoter }) => metaVoter).map((node) => node.nodeId);
-  const down = (voters.length > 0 ? voters : nodes.map((node) => node.nodeId)).filter((id) => !isReady(id));
+  const down = voters.filter((id) => hostOf(id) !== host && !isReady(id));
   const isAtRisk = voters.includes(mainWorkerOf(host)) && 2 * (down.length + 1) >= voters.length;
   if (!isAtRisk) return [];
   if (down.length === 0) return [`The meta group would lose its majority: its only voters are ${voters.join(', ')}.`];

@@ -1,12 +1,10 @@
 // Event lists, and the Events view.
 import type { MergedEvent } from '../src/core/monitoring/merge.js';
+import type { ClusterReport } from '../src/ports/monitoring.js';
 import { colorOf } from './colors.js';
 import { duration, time } from './format.js';
 import type { Model } from './model.js';
 import { setParams, usePlace } from './place.js';
-
-/** An entry that was extended this recently is shown as ongoing. */
-const LASTS_MS = 6000;
 
 const RAFT_CODES = /^raft\.(role_changed|snapshot_)/;
 const MEMBERSHIP_CODES = /^(swim\.|cluster\.|node\.(ready|draining)$|NODE_|PEER_UNREACHABLE$|REPLICA_BEHIND$)/;
@@ -14,6 +12,16 @@ const MEMBERSHIP_CODES = /^(swim\.|cluster\.|node\.(ready|draining)$|NODE_|PEER_
 export const isRaftEvent = ({ code = '' }: MergedEvent): boolean => RAFT_CODES.test(code);
 
 export const isMembershipEvent = ({ code = '' }: MergedEvent): boolean => MEMBERSHIP_CODES.test(code);
+
+/** An entry has either the code of a problem, in upper case, or the type of the events that it counts. */
+const describeSpan = (
+  { code = '', lastMs, message }: Pick<MergedEvent, 'code' | 'lastMs' | 'message'>,
+  { nodes }: ClusterReport,
+): string => {
+  if (code !== code.toUpperCase()) return 'Within';
+  const problems = nodes.flatMap(({ report }) => report?.problems ?? []);
+  return problems.some((each) => each.message === message && each.sinceMs <= lastMs) ? 'Ongoing for' : 'Lasted';
+};
 
 export const EventList = ({
   model,
@@ -27,7 +35,7 @@ export const EventList = ({
   if (incidents.length === 0) return <p class="dim">No events in the last hour.</p>;
   return (
     <ol class="incidents">
-      {incidents.map(({ nodeIds, id, atMs, lastMs, isBad, message }) => (
+      {incidents.map(({ nodeIds, id, code, atMs, lastMs, isBad, message }) => (
         <li key={`${nodeIds[0]} ${id}`} class={isBad ? 'bad' : ''}>
           <time>{time(atMs)}</time>
           <span class="node">
@@ -43,7 +51,7 @@ export const EventList = ({
             {lastMs - atMs > 3000 && (
               <small>
                 {' '}
-                {report.atMs - lastMs < LASTS_MS ? 'Ongoing for' : 'Lasted'} {duration(lastMs - atMs)}.
+                {describeSpan({ code, lastMs, message }, report)} {duration(lastMs - atMs)}.
               </small>
             )}
           </span>

@@ -66,7 +66,7 @@ const signOut = (): void => {
 
 const Dashboard = ({ onRefused }: { readonly onRefused: () => void }) => {
   const [model, setModel] = useState<Model | undefined>();
-  const [connection, setConnection] = useState('connecting');
+  const [connection, setConnection] = useState('is being contacted');
   const { view } = usePlace();
   const chosen = Object.hasOwn(VIEWS, view) ? view : 'overview';
   useLayoutEffect(() => void scrollTo(0, 0), [chosen]);

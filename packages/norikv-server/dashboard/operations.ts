@@ -77,13 +77,9 @@ export const securityMode = (nodes: Nodes, setting: keyof ReportedModes): Indica
 
 export const replicas = ({ nodes, groups, replicationFactor }: ClusterReport): Indicator => {
   const pending = new Set(nodes.flatMap(({ report }) => report?.replication?.pendingGroups ?? [])).size;
+  if (groups.length === 0) return UNKNOWN;
   const value = String(replicationFactor);
-  if (pending > 0)
-    return {
-      value,
-      note: `Changing: ${Math.max(0, groups.length - pending)} of ${groups.length} groups are done`,
-      mood: 'warn',
-    };
+  if (pending > 0) return { value, note: `Changing in ${pending} of ${plural(groups.length, 'group')}`, mood: 'warn' };
   return {
     value,
     note: nodes.length < replicationFactor ? `The cluster has only ${plural(nodes.length, 'node')}` : undefined,
@@ -93,6 +89,7 @@ export const replicas = ({ nodes, groups, replicationFactor }: ClusterReport): I
 export const leaders = ({ nodeId, nodes, groups }: ClusterReport): Indicator => {
   const zones = nodes.find((node) => node.nodeId === nodeId)?.report?.replication?.leaderZones ?? [];
   const note = zones.length === 0 ? undefined : `Preferred zones: ${zones.join(', ')}`;
+  if (groups.length === 0) return UNKNOWN;
   const leading = nodes.filter((_, at) => groups.some(({ leader }) => leader === at));
   if (leading.length === 0) return { value: 'none', note, mood: 'bad' };
   return { value: leading.length === 1 ? idsOf(leading) : plural(leading.length, 'node'), note };

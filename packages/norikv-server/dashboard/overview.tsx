@@ -32,7 +32,10 @@ export const Overview = ({ model }: { readonly model: Model }) => {
   return (
     <>
       <dl class="tiles">
-        <Tile name="Nodes reporting" value={`${latest.length} of ${nodes.length}`} />
+        <Tile
+          name="Nodes reporting"
+          value={`${nodes.filter(({ report }) => report !== undefined).length} of ${nodes.length}`}
+        />
         <Tile name="Replicas" {...replicas(model.report)} />
         <Tile name="Leader" {...leaders(model.report)} />
         <Tile name="Reads/s" value={count(sum(({ gets, scans }) => gets + scans))} />

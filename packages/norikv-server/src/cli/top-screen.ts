@@ -1,6 +1,7 @@
 // Renders the screen of `norikv top`.
-import { describeAvailability, describeSurvival, rolesOf } from '../core/monitoring/group-summary.js';
-import { isProgress, type MergedEvent } from '../core/monitoring/merge.js';
+import { summarize } from '../core/monitoring/cluster-summary.js';
+import { rolesOf } from '../core/monitoring/group-summary.js';
+import type { MergedEvent } from '../core/monitoring/merge.js';
 import type { ClusterNode, ClusterReport } from '../ports/monitoring.js';
 import { formatTable, singleLine } from './output.js';
 import { formatBytes, formatDuration } from './units.js';
@@ -30,6 +31,7 @@ const YELLOW = 33;
 const GREEN = 32;
 const BOLD = 1;
 const DIM = 2;
+const COLOR_OF = { good: GREEN, warn: YELLOW, bad: RED } as const;
 
 const ms = (value: number): string => (value === 0 ? '-' : `${value >= 10 ? Math.round(value) : value.toFixed(1)} ms`);
 const clock = (atMs: number): string => new Date(atMs).toLocaleTimeString('en-GB');
@@ -69,18 +71,10 @@ export const topScreen = (report: ClusterReport, incidents: readonly MergedEvent
     return line.length > screen.columns ? `${line.slice(0, screen.columns - 1)}…` : line;
   };
   const { problems, nodes, groups } = report;
-  const isWell = problems.length === 0 && !nodes.some(({ report: own }) => own?.ready === false);
-  const verdict = isWell
-    ? 'healthy'
-    : problems.some(({ isCritical }) => isCritical)
-      ? 'critical'
-      : problems.length > 0 && problems.every(isProgress)
-        ? 'work in progress'
-        : 'degraded';
-  const color = isWell ? GREEN : problems.some(({ isCritical }) => isCritical) ? RED : YELLOW;
-  const service = describeAvailability(groups);
+  const { mood, headline, service } = summarize(report);
+  const verdict = paint(`NoriKV: ${headline[0]!.toLowerCase()}${headline.slice(1)}`, BOLD, COLOR_OF[mood]);
   const lines = [
-    `${paint(`NoriKV: ${verdict}`, BOLD, color)}  ${cut(`${service}.${describeSurvival(report)} ${clock(report.atMs)}, via ${report.nodeId}`)}`,
+    `${verdict}  ${cut(`${service} ${clock(report.atMs)}, via ${report.nodeId}`)}`,
     '',
     ...formatTable([HEADER, ...nodes.map((node, position) => rowOf(node, rolesOf(groups, position).leads))])
       .trimEnd()

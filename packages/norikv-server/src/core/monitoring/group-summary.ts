@@ -1,7 +1,7 @@
 // What the dashboard and `norikv top` say about the Raft groups. Both count the data groups of the cluster map.
 // A sample's `leads` and `follows` count running replicas instead: they include the meta group, and omit the groups
 // that have had no write.
-import type { ClusterGroup, ClusterReport } from '../../ports/monitoring.js';
+import type { ClusterGroup } from '../../ports/monitoring.js';
 
 /** @param position of a node, as the groups name it */
 export const rolesOf = (
@@ -28,13 +28,4 @@ export const describeTolerance = (tolerance: number): string => {
   if (tolerance < 0) return 'has a Raft group without a quorum';
   if (tolerance === 0) return 'survives no further node failure';
   return `survives ${tolerance} node ${tolerance === 1 ? 'failure' : 'failures'}`;
-};
-
-/** A sentence after a space. Empty while a group has no leader, and while the nodes' reports do not agree with that. */
-export const describeSurvival = ({ nodes, groups }: Pick<ClusterReport, 'nodes' | 'groups'>): string => {
-  const tolerances = nodes.flatMap(({ report }) => report?.replication?.failureTolerance ?? []);
-  if (tolerances.length === 0 || leaderlessCount(groups) > 0) return '';
-  const least = Math.min(...tolerances);
-  const isUnsettled = least < 0 || (least > 0 && nodes.some(({ report }) => report?.ready === false));
-  return isUnsettled ? '' : ` The cluster ${describeTolerance(least)}.`;
 };

@@ -15,15 +15,22 @@ const bySeverity = (a: Problem, b: Problem): number =>
   a.sinceMs - b.sinceMs ||
   (a.message <= b.message ? -1 : 1);
 
+/** Each node counts these groups at its own moment, so a list has only one node's figure. */
+const GROUP_COUNTS: readonly string[] = ['NO_LEADER', 'FEW_COPIES'];
+
+/** Equal for the reports of one problem. */
+const identityOf = (code: string, message: string): string => (GROUP_COUNTS.includes(code) ? code : message);
+
 /** Removes duplicates, and sorts critical problems first, then oldest first. @param found problems by node ID */
 export const mergeProblems = (found: Iterable<readonly [string, readonly Problem[]]>): Problem[] => {
   const merged = new Map<string, Problem>();
   for (const [nodeId, problems] of found) {
     for (const problem of problems) {
       const message = withNodeId(problem.message, nodeId);
-      const known = merged.get(message);
+      const identity = identityOf(problem.code, message);
+      const known = merged.get(identity);
       if (known !== undefined && bySeverity(known, { ...problem, message }) <= 0) continue;
-      merged.set(message, { ...problem, message, advice: withNodeId(problem.advice, nodeId) });
+      merged.set(identity, { ...problem, message, advice: withNodeId(problem.advice, nodeId) });
     }
   }
   return [...merged.values()].sort(bySeverity);
@@ -47,7 +54,7 @@ export const groupProblems = (found: Iterable<readonly [string, readonly Problem
   for (const [nodeId, problems] of found) {
     for (const problem of problems) {
       const { code, message, advice } = problem;
-      const key = `${code} ${withNodeId(message, nodeId) === message ? message : advice}`;
+      const key = `${code} ${withNodeId(message, nodeId) === message ? identityOf(code, message) : advice}`;
       groups.set(key, [...(groups.get(key) ?? []), [nodeId, [problem]]]);
     }
   }

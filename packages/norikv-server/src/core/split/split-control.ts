@@ -183,7 +183,8 @@ const memberObstacle = (
   report: NodeReport | undefined,
 ): string | undefined => {
   if (hasReplica && report === undefined) return `Node ${nodeId} does not respond. Start it, or replace it.`;
-  if (obstacle !== '') return `Node ${nodeId}: ${asSentence(obstacle)}`;
+  if (obstacle !== '')
+    return `${obstacle.startsWith(`Node ${nodeId} `) ? '' : `Node ${nodeId}: `}${asSentence(obstacle)}`;
   if (!hasReplica || report === undefined) return undefined;
   if (report.votingShards?.length === 0) return `Node ${nodeId} is still receiving its replica. Wait until it has.`;
   if (report.ready) return undefined;

@@ -131,7 +131,7 @@ export class SplitCoordinator {
       try {
         return { ...(await member(nodeId).survey(options)), nodeId, hasReplica };
       } catch (error) {
-        const obstacle = hasReplica ? `${asNodeError(error).message} Start it, or replace it.` : '';
+        const obstacle = hasReplica ? `${asNodeError(error).message} If it is down, start or replace it.` : '';
         return { nodeId, hasReplica, obstacle, copiedBytes: 0, totalBytes: 0, isReady: !hasReplica };
       }
     };

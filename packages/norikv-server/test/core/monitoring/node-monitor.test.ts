@@ -156,6 +156,13 @@ test('groups a problem that several nodes have, whatever their figures, but not 
   ]);
 });
 
+test('lists one count of under-replicated groups, although the nodes count at different moments', () => {
+  const few = (count) => [{ code: 'FEW_COPIES', isCritical: false, sinceMs: count, message: `${count}.`, advice: '' }];
+  const found = Object.entries({ n1: few(7), n2: few(5) });
+  expect(mergeProblems(found)).toMatchObject([{ message: '5.' }]);
+  expect(groupProblems(found)).toMatchObject([{ message: '5.', otherMessages: [] }]);
+});
+
 const clusterMapOf = (...states: ClusterSnapshot['nodes'][number]['state'][]): ClusterSnapshot => {
   const nodes = states.map((state, i) => ({
     nodeId: `n${i + 1}`,

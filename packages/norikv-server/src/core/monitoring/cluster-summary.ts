@@ -1,0 +1,64 @@
+// The headline of the dashboard and of `norikv top`. A report that is missing never counts as good.
+import type { ClusterReport } from '../../ports/monitoring.js';
+import { describeAvailability, describeTolerance, leaderlessCount } from './group-summary.js';
+import { isProgress } from './merge.js';
+
+type Cluster = Pick<ClusterReport, 'nodeId' | 'nodes' | 'groups' | 'problems' | 'replicationFactor'>;
+
+export interface ClusterSummary {
+  readonly mood: 'good' | 'warn' | 'bad';
+  readonly headline: string;
+  /** Whether the keys are served, and how many failures the cluster survives. */
+  readonly service: string;
+}
+
+/** For this long after its start, a node that is not ready takes running nodes for unreachable. */
+const STARTING_MS = 10_000;
+/** These say that a group lacks some of its redundancy. */
+const LESS_REDUNDANT: readonly string[] = ['FEW_COPIES', 'REPLICA_BEHIND'];
+const PROGRESS = { mood: 'warn', headline: 'Work in progress' } as const;
+
+export const summarize = (cluster: Cluster): ClusterSummary => {
+  const { nodeId, nodes, groups, problems } = cluster;
+  if (problems.some(({ isCritical }) => isCritical))
+    return { mood: 'bad', headline: 'Critical', service: serviceOf(cluster) };
+  if (nodes.some(({ report }) => report?.split?.phase === 'restarting'))
+    return { ...PROGRESS, service: 'The nodes restart to complete the split, so requests have to wait.' };
+  const own = nodes.find((node) => node.nodeId === nodeId)?.report;
+  if (own === undefined || groups.length === 0 || (!own.ready && own.uptimeMs < STARTING_MS))
+    return { ...PROGRESS, service: `Node ${nodeId} is starting, and does not know the state of the cluster yet.` };
+  const headline = troubleOf(cluster);
+  return { mood: headline ? 'warn' : 'good', headline: headline ?? 'Healthy', service: serviceOf(cluster) };
+};
+
+/** A problem is reported only after a few seconds, so the states of the nodes and groups count too. */
+const troubleOf = ({ nodes, groups, problems }: Cluster): string | undefined => {
+  if (problems.length > 0) return problems.every(isProgress) ? PROGRESS.headline : 'Degraded';
+  const silent = nodes.find(({ state }) => state !== 'alive');
+  if (silent !== undefined) return `Node ${silent.nodeId} is ${silent.state === 'left' ? 'stopped' : 'unreachable'}`;
+  if (nodes.some(({ report }) => report?.ready === false)) return 'Not all nodes are ready';
+  if (nodes.some(({ report }) => report === undefined)) return 'Waiting for reports';
+  return leaderlessCount(groups) > 0 ? 'Electing a leader' : undefined;
+};
+
+const serviceOf = (cluster: Cluster): string => {
+  const { nodes, groups } = cluster;
+  const lost = leaderlessCount(groups);
+  if (lost > 0)
+    return `${describeAvailability(groups)}. ${lost === 1 ? 'Its' : 'Their'} keys cannot be read or written.`;
+  if (2 * nodes.filter(({ report }) => report?.ready === false).length > nodes.length)
+    return 'Most nodes are not ready, so requests may have to wait.';
+  return `${describeAvailability(groups)}.${survivalOf(cluster)}`;
+};
+
+/** A sentence after a space. Empty while a running node has not reported, or another part of a report contradicts it. */
+const survivalOf = ({ nodes, problems, replicationFactor }: Cluster): string => {
+  const running = nodes.filter(({ state }) => state === 'alive');
+  const least = Math.min(...running.map(({ report }) => report?.replication?.failureTolerance ?? -1));
+  const isFull = 2 * least + 1 >= replicationFactor;
+  const isContradicted =
+    nodes.some(({ report }) => report?.ready === false) ||
+    (isFull && problems.some(({ code }) => LESS_REDUNDANT.includes(code)));
+  const isKnown = running.length > 0 && (least === 0 || (least > 0 && !isContradicted));
+  return isKnown ? ` The cluster ${describeTolerance(least)}.` : '';
+};

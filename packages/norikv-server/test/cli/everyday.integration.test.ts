@@ -57,6 +57,7 @@ test('scan and delete take bounds, and a failed condition exits with 8', async (
   expect(run('scan --keys-only --reverse --start b --end d').stdout).toBe('c\nb\n');
   for (const bounds of ['--after a --end=', '--after a', '--end d']) expect(run(`delete ${bounds}`).status).toBe(2);
   expect(run('delete --after a --end d').stdout).toBe('OK 2 deleted\n');
+  expect(run('delete --prefix a*: --end a*:1').stdout).toBe('OK 0 deleted\n');
   const remove = (query: string) => fetch(`${cluster.httpEndpoints[0]}/kv/?${query}`, { method: 'DELETE' });
   for (const query of ['all=true&end=', 'prefix=a&end=z']) expect((await remove(query)).status).toBe(400);
   expect(await (await remove('all=true&start=b&end=e')).json()).toEqual({ deleted: 1 });

@@ -113,6 +113,6 @@ const selectionWarnings = (selection: Selection, chosen: readonly string[] | und
     chosen !== undefined && mayShareIds && SHARED_ID_WARNING,
     hasIncrements && 'The writes include increments. A counter that is set back returns the same numbers again.',
     meetsOtherUndo &&
-      'Some keys are left because an undo with another selection has written them or their transactions. Undo that one first, and then select its writes too.',
+      'Some keys are left because an earlier undo has written them or their transactions. If `norikv history` shows all its runs, undo those first, and then select their writes too. Otherwise correct the keys.',
   ];
 };

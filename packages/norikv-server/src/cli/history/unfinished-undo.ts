@@ -90,7 +90,7 @@ export const howToFinish = ({ torn, sets, counts }: UndoPlan, hasRun: boolean): 
   if (reasons.includes('outside'))
     return 'The selection has only a part of it. Widen --prefix, or select all runs of an undo, which `norikv history` shows.';
   if (counts.gap > 0)
-    return `A gap may hide later writes of ${counts.gap} keys. --finish-transactions would leave those for you to correct, so use it only if the other direction fails too.`;
+    return `A gap may hide later writes of ${counts.gap} keys. --finish-transactions leaves those for you to correct. The other direction may keep the transactions whole, but no new undo can then change the keys that were written in the gap.`;
   return hasRun || reasons.includes('transaction')
     ? 'To finish, repeat the command with --finish-transactions, and correct the keys that it leaves.'
     : 'To finish, repeat the command with --yes.';

@@ -3,6 +3,7 @@ import { createHash } from 'node:crypto';
 import { EventEmitter } from 'node:events';
 import { LIMITS } from 'norikv-protocol';
 import type { NoriClient } from './client.js';
+import { checkCall, shape } from './common/call-options.js';
 import { errorText, invalidArgument, type NoriError } from './common/errors.js';
 import { KeyvConnection } from './keyv-connection.js';
 import type { NoriClientOptions } from './options.js';
@@ -20,6 +21,7 @@ const HASHED = '%#';
 const ESCAPED = /[%{}\p{Surrogate}]/gu;
 /** got stores a response under its method and URL, which Keyv may prefix with the namespace. */
 const GOT_KEY = /(?:^|:)[A-Z]+:https?:/;
+const ENTRY = shape('setMany([{ key, value, ttl: 60_000 }])', 'key value ttl');
 
 const sharingRefusal = (effect: string): NoriError =>
   invalidArgument(`Several namespaces share one KeyvNori, so ${effect}. Give each Keyv its own`);
@@ -146,7 +148,8 @@ export class KeyvNori extends EventEmitter {
   }
 
   /** Resolves to the result of `set` for each entry, which the types of Keyv 5 do not declare. */
-  async setMany(entries: readonly { key: string; value: string; ttl?: number }[]): Promise<never> {
+  async setMany(entries: readonly { key: string; value: string; ttl?: number }[], extra?: never): Promise<never> {
+    for (const entry of entries) checkCall(entry, ENTRY, extra);
     return (await Promise.all(entries.map(({ key, value, ttl }) => this.set(key, value, ttl)))) as never;
   }
 

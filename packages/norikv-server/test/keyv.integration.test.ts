@@ -145,6 +145,8 @@ test('refuses options and a TTL that it would ignore', async () => {
   await expect(store.clear('k')).rejects.toThrow('no argument');
   await expect(store.delete('a', 'b')).rejects.toThrow('deleteMany');
   await expect(store.set('a', 'b', 5000, { nx: true })).rejects.toThrow('no options');
+  await expect(store.setMany([{ key: 'a', value: 'b', ttlMs: 5000 }])).rejects.toThrow('ttlMs');
+  await expect(store.setMany([{ key: 'a', value: 'b' }], 5000)).rejects.toThrow('too many');
 });
 
 test('serves cache-manager from an address, and closes only a client of its own', async () => {

@@ -35,7 +35,7 @@ export const EventList = ({
   if (incidents.length === 0) return <p class="dim">No events in the last hour.</p>;
   return (
     <ol class="incidents">
-      {incidents.map(({ nodeIds, id, code, atMs, lastMs, isBad, message }) => (
+      {incidents.map(({ nodeIds, id, code = '', atMs, lastMs, isBad, message }) => (
         <li key={`${nodeIds[0]} ${id}`} class={isBad ? 'bad' : ''}>
           <time>{time(atMs)}</time>
           <span class="node">

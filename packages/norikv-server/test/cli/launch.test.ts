@@ -18,7 +18,10 @@ test('the launcher selects each small program for exactly its commands, after an
   for (const prefix of [[], ...prefixes, prefixes.flat()]) {
     const selected = (file: string) =>
       names(commands).filter((name) => smallProgramOf([...prefix, name, 'get']) === file);
-    expect([selected('./cli-keys.cjs'), selected('./cli-tools.cjs')]).toEqual([names(keyCommands()), names(toolCommands())]);
+    expect([selected('./cli-keys.cjs'), selected('./cli-tools.cjs')]).toEqual([
+      names(keyCommands()),
+      names(toolCommands()),
+    ]);
   }
   for (const args of [[], ['--help', 'get'], ['help', 'get'], ['--endpoints'], ['gett']])
     expect(smallProgramOf(args)).toBeUndefined();

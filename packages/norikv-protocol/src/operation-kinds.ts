@@ -3,7 +3,7 @@
 // A frame stores its rows as columns, and most columns have an element only for the rows of some kinds. Its writer,
 // its validation and its reader must agree on those kinds, or every later row gets its neighbour's element. So they all
 // read one table, as do the node's access rules and metrics. Code that must differ for each kind, such as executing
-// it, is a `switch` that ends with `satisfies never`. See "Adding an operation" in CONTRIBUTING.md.
+// it, is a `switch` that ends with `satisfies never`. See ADDING-AN-OPERATION.md of this package.
 import type { Kv } from './gen/norikv/v1/kv_pb.js';
 
 /** The values of the `kinds` column. `readTxn` is a transaction without writes. */

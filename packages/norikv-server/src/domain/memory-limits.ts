@@ -8,7 +8,7 @@
 //     work wait there, or refuse it through `Refusals` (core/admission/refusals.ts). Keep the count in the component
 //     that enforces it: each worker has its own.
 //  3. If clients can hold it, count it by user with `holdingsOf`, and ask `fitsReserve` when it is full (holders.ts).
-//  4. State its values in docs/limits.md.
+//  4. If clients can meet it, add a row to test/config/node-limits.static.test.ts, which writes the manual's table.
 //
 // test/config/memory-limits.test.ts then includes its cost in the sum that must fit the worker, and
 // test/cluster/access/shared-limits.integration.test.ts fails until it has a row there.

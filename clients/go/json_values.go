@@ -154,7 +154,7 @@ func reset(v reflect.Value, seen visits) {
 	case v.CanSet():
 		v.SetZero()
 	case kind == reflect.Pointer && !v.IsNil() && seen.isFirst(v):
-		// It is embedded, and its type is not exported.
+		// The pointer is embedded, and its type is not exported.
 		reset(v.Elem(), seen)
 	}
 }
@@ -241,7 +241,7 @@ func findLossInStruct(v reflect.Value, seen visits) string {
 		} else if !field.Anonymous || structOf(field.Type) == nil {
 			step = pathStep(field.Name)
 		} else if !hasExportedFields(field.Type) {
-			// Its fields are private state of v.
+			// The embedded struct's fields are private state of v.
 			continue
 		}
 		if loss := findLoss(value, seen); loss != "" {

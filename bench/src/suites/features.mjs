@@ -124,7 +124,7 @@ export const features = {
     ...Object.entries(FEATURES).flatMap(([id, feature]) =>
       Object.entries(INTERFACES)
         .filter(([via, { kind }]) => kind in feature && !feature.without?.includes(via))
-        // That would be its own reference.
+        // The Node.js client would be its own reference.
         .filter(([via]) => via !== 'node' || feature.like !== undefined)
         .map(([via]) => through(id, via)),
     ),

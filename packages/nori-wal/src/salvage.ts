@@ -96,7 +96,7 @@ interface FoundSegment {
   readonly header: SegmentHeader | undefined;
   readonly verdict: ReadableHeader['verdict'] | 'undecryptable';
   readonly sizeBytes: number;
-  /** Its encryption header is damaged, and was reconstructed. */
+  /** The segment's encryption header is damaged, and was reconstructed. */
   readonly isCorrected: boolean;
 }
 

@@ -20,9 +20,9 @@ export type WriteOption = 'ttl' | 'ifAbsent' | 'ifVersion' | 'atomic';
 
 /** What the rows of one kind have in common. */
 export interface OperationRule {
-  /** Its name in error messages. */
+  /** The operation's name in error messages. */
   readonly title: string;
-  /** Its `operation` label in metrics, traces and the slow log. Kinds may share one. */
+  /** The `operation` label in metrics, traces and the slow log. Kinds may share one. */
   readonly label: string;
   /** Whether it may change data. It then has an element in `sequences` and `ages_ms`, which deduplicate its retries. */
   readonly isWrite: boolean;

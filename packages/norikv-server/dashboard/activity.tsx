@@ -38,7 +38,7 @@ const Table = ({ title, header, rows }: ActivityTable) => (
   </>
 );
 
-/** It outlasts a change of the view. */
+/** The sample outlasts a change of the view. */
 let latest: { readonly report: ActivityJson; readonly status: string } | undefined;
 
 export const Activity = () => {

@@ -60,7 +60,7 @@ def _unconditional(write: Put | Delete) -> Put | Delete:
 
 
 class _PutKeepingTtl(BatchTxn):
-    """It has the result and the errors of a put."""
+    """A transaction with the result and the errors of a put."""
 
     def read(self, found: bool, value: bytes, version: Version, expiry_ms: float) -> Any:
         result: TxnResult = super().read(found, value, version, expiry_ms)

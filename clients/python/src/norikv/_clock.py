@@ -26,7 +26,7 @@ def wall_time() -> float:
 
 
 def sleep(seconds: float) -> None:
-    """It looks the function up at each call, because gevent replaces it."""
+    """Looks ``time.sleep`` up at each call, because gevent replaces it."""
     time.sleep(seconds)
 
 

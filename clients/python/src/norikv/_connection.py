@@ -73,7 +73,7 @@ class Connection(threading.Thread):
         self._handshake_timeout = _HANDSHAKE_TIMEOUT
         self._channel: Any = None
         self._upgrades: list[Upgrade] = []
-        """That of the current stream, and earlier ones that still wait for a name server."""
+        """The upgrade of the current stream, and earlier ones that still wait for a name server."""
         self._lock = threading.Lock()
         """Keeps the channel from being replaced, and an upgrade from starting, after the connection was closed."""
         self._is_closed = self._is_replaced = False

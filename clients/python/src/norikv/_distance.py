@@ -19,7 +19,7 @@ class Distance:
         self.fastest = 0.0
         """The fastest of the latest checks. 0 until there are enough."""
         self.median = math.inf
-        """Their median. Infinite until there are enough."""
+        """The median of those checks. Infinite until there are enough."""
         self.is_loaded = False
         """The current checks may be waiting behind a heavy load, which says nothing about distance."""
         self._samples: deque[float] = deque(maxlen=_SAMPLES)

@@ -81,7 +81,7 @@ for _name in (*_CONVERSIONS, *_OPERATORS, *(f"r{name}" for name in _OPERATORS)):
 
 
 class AwaitableIncrementResult(IncrementResult):
-    """That of the asyncio client, whose writes may be awaited."""
+    """The result of the asyncio client, whose writes may be awaited."""
 
     __slots__ = ()
 

@@ -141,7 +141,7 @@ class Operation:
         self.no_quorum: tuple[str, ...] = ()
         """The addresses that have reported ``QUORUM_UNAVAILABLE``."""
         self.has_redialed = False
-        """It has waited for a new connection after that."""
+        """The operation has waited for a new connection after those reports."""
         self.refused_by: tuple[str, ...] = ()
         """The addresses that have returned one of ``REFUSALS``, least recent first. Retries take them in turn."""
         self.ambiguous = False

@@ -209,7 +209,7 @@ class Reruns:
         self.writes: dict[OwnWrite, None] = {}
         """The function's writes through the client that the current run may have missed."""
         self.reads: ClientReads | None = None
-        """Those of the current run of a ``transact`` function."""
+        """The reads through the client in the current run of a ``transact`` function."""
         self.has_written = False
         self.is_certain = True
         self.conflicts = 0

@@ -57,7 +57,7 @@ class Row(Protocol):
     size: int
     writes: bool
     has_value: bool
-    """Its result has an element in the ``values`` column."""
+    """The operation's result has an element in the ``values`` column."""
 
     def add_to(self, columns: Columns) -> None: ...
 

@@ -179,7 +179,7 @@ class Run(Notifier):
         """Called by each thread or task that uses the run."""
         self._scope = scope
         self._level = level
-        """It is in every request, because a view does not remember it."""
+        """The level is in every request, because a view does not remember it."""
         self._hints: dict[str, Any] = {"run": reruns.conflicts + 1, "contended": latest_conflict}
         self._pid = os.getpid()
         self._view = b""

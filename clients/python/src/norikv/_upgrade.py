@@ -73,10 +73,10 @@ class Upgrade(threading.Thread):
         self._ending = Ending("the connection was closed")
         self._finished = Signal()
         self._notices = ResultFrame()
-        """Those before the move, merged. Until then, the gRPC stream has the same."""
+        """The notices before the move, merged. Until then, the gRPC stream has the same."""
         self._wanted_checks: deque[OnChecked] = deque()
         self._checks: list[OnChecked] = []
-        """They wait for the ping in flight."""
+        """The health checks that wait for the ping in flight."""
         self._pinged_at: float | None = None
         self._sent_at = 0.0
         self._has_work = False

@@ -154,7 +154,7 @@ class _Link(Task):
         self.is_wide = is_wide
         self.streams: set[WatchStream] = set()
         self.is_retired = False
-        """It takes no more streams. A new channel has the current CA, and none of gRPC's long backoff."""
+        """The link takes no more streams. A new channel has the current CA, and none of gRPC's long backoff."""
         self._replacements = node.replacements
         """How often the endpoint's stream for operations had been replaced when this connection was opened."""
         self.opened_at = scheduler.clock()

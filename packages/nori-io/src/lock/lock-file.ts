@@ -262,7 +262,7 @@ function unlessBusy(error: unknown): void {
 interface Found {
   /** The lock, then the claims to succeed it. The last entry is the current holder. */
   readonly chain: readonly (FoundLock | DamagedLock)[];
-  /** Their nonces, after {@link NO_HOLDER} if there is no lock file. */
+  /** The chain's nonces, after {@link NO_HOLDER} if there is no lock file. */
   readonly nonces: readonly string[];
 }
 

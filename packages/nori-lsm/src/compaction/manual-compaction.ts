@@ -35,7 +35,7 @@ const URGENT: ReadonlySet<CompactionReason> = new Set(['size', 'l0', 'intra-l0',
 
 /** The memtables of the database. */
 export interface Unflushed {
-  /** Their memory, which is more than a flush writes. */
+  /** The memtables' memory, which is more than a flush writes. */
   memoryBytes(): number;
   /** About what a flush would write. Reads all entries. */
   tableBytes(): number;

@@ -146,7 +146,7 @@ export class Version {
   }
 }
 
-/** Those of a list of disjoint, ordered tables that overlap an inclusive key range. */
+/** The tables that overlap an inclusive key range. The list must be disjoint and ordered. */
 export const overlappingIn = (
   tables: readonly Table[],
   smallest: Uint8Array,

@@ -147,7 +147,7 @@ export class DiskReads implements BlockSource {
   async #perform(read: AsyncRead, queue: ReadQueue): Promise<void> {
     try {
       read.keep(await read.load(queue.threads));
-      // Its duration includes event loop lag, so it cannot tell a page cache hit from a miss.
+      // The read's duration includes event loop lag, so it cannot tell a page cache hit from a miss.
       this.#warmer.missed(read.file, read.offset, read.length, this.isSlow ? 'slow' : 'fast', this.#clock.monotonic());
     } catch (error) {
       read.keep(undefined, error);

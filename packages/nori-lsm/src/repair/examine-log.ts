@@ -15,7 +15,7 @@ export interface LogFinding {
   readonly problems: readonly LsmError[];
   readonly segments: number;
   readonly records: number;
-  /** Its start position, if known. */
+  /** The log's start position, if known. */
   readonly start: number | undefined;
   /** Operations that are not in tables yet. */
   readonly operations: number;

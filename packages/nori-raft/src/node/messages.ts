@@ -83,7 +83,10 @@ export interface MachineReport {
   /** The latest ones, oldest first. */
   readonly states: readonly StateChecksum[];
   readonly disputed: readonly Dispute[];
-  /** Its committed entries in whose place a peer has committed one of an earlier term. Absent if there are none. */
+  /**
+   * The member's committed entries in whose place a peer has committed one of an earlier term. Absent if there are
+   * none.
+   */
   readonly overwrites?: readonly (readonly [index: number, term: number])[];
 }
 
@@ -98,7 +101,7 @@ export interface InitialState {
   readonly shape: number;
   readonly samples: readonly number[];
   readonly seedItems: number;
-  /** Its option `bootstrapFrom`; empty if it has none. */
+  /** The member's option `bootstrapFrom`; empty if it has none. */
   readonly source: string;
 }
 

@@ -280,7 +280,7 @@ export class RaftNode<Command = unknown, Result = unknown> {
    * at the timeout, it warns and resolves. The node remains a member. Idempotent.
    */
   close(options?: CloseOptions): Promise<void> {
-    // It may be a listener, whose argument is the name of a signal or an event.
+    // `close` may be used as a listener, whose argument is the name of a signal or an event.
     const timeoutMs = options?.timeoutMs ?? this.#driver.settings.timeoutMs;
     try {
       if (options?.constructor === Object) checkOptions('close', options, ['timeoutMs']);

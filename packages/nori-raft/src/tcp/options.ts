@@ -21,7 +21,7 @@ export interface PeerCertificates {
   readonly ca: string | Uint8Array;
   /** This node's certificate, as PEM. It is used both as server and as client. */
   readonly cert: string | Uint8Array;
-  /** Its private key, as PEM. */
+  /** The certificate's private key, as PEM. */
   readonly key: string | Uint8Array;
 }
 

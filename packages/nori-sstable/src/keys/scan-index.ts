@@ -28,7 +28,7 @@ export interface KeyFileOptions {
   readonly fs: FileSystem;
   /** Path of the scan index. */
   readonly path: string;
-  /** Its table, opened without `layout`. The scan index uses the table's cache. */
+  /** The indexed table, opened without `layout`. The scan index uses the table's cache. */
   readonly table: SSTableReader;
 }
 

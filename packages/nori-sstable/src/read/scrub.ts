@@ -7,7 +7,7 @@ import type { IndexBlock } from '../format/index-block.js';
 import { isDeviceError } from './block-damage.js';
 import { lengthOfBlocks, storedBytes, type TableFile } from './table-file.js';
 
-/** Its checksums occupy the event loop for a fraction of a millisecond. */
+/** The checksums of one read occupy the event loop for a fraction of a millisecond. */
 const READ_BYTES = 256 * 1024;
 
 /** See `SSTableReader.scrub`. */

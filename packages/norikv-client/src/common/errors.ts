@@ -120,7 +120,7 @@ export const valueText = (value: unknown): string => {
   try {
     text = JSON.stringify(value);
   } catch {
-    // It contains a bigint or a cycle.
+    // The value contains a bigint or a cycle.
   }
   text ??= Object.prototype.toString.call(value);
   // JSON leaves some characters unescaped that terminals and log viewers interpret.

@@ -58,7 +58,7 @@ interface Outcome {
 
 /** A write that a call's function has made through the client. */
 interface OwnWrite extends Write {
-  /** Its response has not arrived yet. */
+  /** The write's response has not arrived yet. */
   isPending: boolean;
 }
 

@@ -109,7 +109,7 @@ export class Channel implements OperationHolder, ReplacerHost {
   readonly clock: ClientClock;
   readonly health: ChannelHealth;
   readonly responseTime = new ResponseTime();
-  /** That of the current connection. Defined once the channel has been ready. */
+  /** The distance of the current connection. Defined once the channel has been ready. */
   distance!: Distance;
   /** When the node last reported that a request is still arriving. */
   uploadProgressMs = 0;

@@ -9,9 +9,9 @@ const SLOWER_WEIGHT = 1 / 8;
  */
 export class Endpoint {
   readonly url: string;
-  /** Its most recent request got a response. */
+  /** The endpoint's most recent request got a response. */
   isReached = false;
-  /** It is down, frozen, isolated or foreign, and is used only after the others have failed. */
+  /** The endpoint is down, frozen, isolated or foreign, and is used only after the others have failed. */
   isAvoided = false;
   /** Undefined until a handshake has found it, and has accepted the node's release. */
   clusterId: string | undefined;

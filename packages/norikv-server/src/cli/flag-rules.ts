@@ -24,7 +24,7 @@ const emptyAdvice = (command: Command, flag: string): string =>
     ? 'for all keys, use --all'
     : (EMPTY_ADVICE[flag] ?? 'give a value, or omit the flag');
 
-/** Its help shows a placeholder such as `<ID,...>`. */
+/** The help of a list option shows a placeholder such as `<ID,...>`. */
 const isList = ({ flags }: Option): boolean => flags.endsWith(',...>');
 
 /**

@@ -37,7 +37,7 @@ interface Survey {
   readonly statuses: Map<string, MemberStatus | undefined>;
   readonly responding: string[];
   readonly responses: StatusResponse[];
-  /** One of those for each node. */
+  /** One responding endpoint for each node. */
   readonly endpointOf: Map<string, string>;
   /** The refusals of credentials. */
   readonly causes: string[];

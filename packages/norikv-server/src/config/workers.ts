@@ -167,7 +167,7 @@ export interface WorkerPlacement {
   readonly dataDir: string;
   /** The workers that share the node's resources, including surplus ones. */
   readonly sharers: number;
-  /** Their numbers. Default: those from 0. */
+  /** Those workers' numbers. Default: those from 0. */
   readonly numbers?: readonly number[];
   readonly mainGossipAddress: string;
   readonly givenSizes: GivenSizes;

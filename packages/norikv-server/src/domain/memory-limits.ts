@@ -97,7 +97,7 @@ export const LIMITS = {
 
   rpcConnections: { size: fixed(4096), cost: UNSIZED, sharing: 'reserve' },
   httpConnections: { size: fixed(1024), cost: UNSIZED, sharing: 'reserve' },
-  /** Each takes a connection. The others stay available to requests and probes. */
+  /** Each watch takes a connection. The other connections stay available to requests and probes. */
   restWatches: { size: fixed(512), cost: COUNTED, sharing: 'reserve' },
   eventSockets: { size: fixed(64), cost: UNSIZED, sharing: 'reserve' },
 

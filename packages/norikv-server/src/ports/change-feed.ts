@@ -19,7 +19,7 @@ export interface WatchQuery {
 }
 
 export interface ChangeBatch {
-  /** They fit into one response. The bytes must not be modified. */
+  /** The changes fit into one response. The bytes must not be modified. */
   readonly changes: readonly Change[];
   /** Empty until the initial state is complete. */
   readonly cursor: string;

@@ -7,7 +7,7 @@ import type { LogPin } from './log-history.js';
 
 /** An applied entry. Raft's own entries, and those without effect, have no changes. */
 export interface EntryChanges extends TimedPosition {
-  /** They include the copies in its decisions, which are those of other entries. */
+  /** Includes the copies in the entry's decisions, which are changes of other entries. */
   readonly changes: readonly Change[];
   /** The size of the entry, as a measure of the work to read it. */
   readonly bytes: number;

@@ -14,7 +14,7 @@ export interface DamagedReplica {
   readonly state: 'repairing' | 'waiting' | 'no_copy';
   /** Why the repair is waiting; otherwise empty. */
   readonly reason: string;
-  /** It has deleted its keys to make room for the copy. */
+  /** The replica has deleted its keys to make room for the copy. */
   readonly isEmptied?: boolean;
 }
 

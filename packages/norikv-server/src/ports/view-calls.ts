@@ -7,7 +7,7 @@ import type { AttemptId } from '../domain/txn/step.js';
 import type { Baseline, QueueStatus, RunEnd, RunReport, TxnView } from '../domain/txn/view.js';
 
 export interface GroupsRange extends KeyRange {
-  /** Those that can have keys in the range. */
+  /** The groups that can have keys in the range. */
   readonly groups: readonly GroupId[];
 }
 
@@ -45,7 +45,7 @@ export interface Validation {
 export interface ExtendRequest {
   /** The ID of a partial view. */
   readonly view: Uint8Array;
-  /** Those whose baselines are needed. */
+  /** The members whose baselines are needed. */
   readonly members: readonly MemberId[];
   /** The caller, the ID of its read set, and its current baseline if that is needed. Undefined for a commit. */
   readonly reader:

@@ -15,9 +15,9 @@ interface ViewReader {
 }
 
 export interface SnapshotOptions {
-  /** It serves one scan, and may be ended early to make room for another. */
+  /** The snapshot serves one scan, and may be ended early to make room for another. */
   readonly implicit?: boolean | undefined;
-  /** It has only these keys. Default: all. */
+  /** The snapshot has only these keys. Default: all. */
   readonly prefix?: Uint8Array | undefined;
   /** With `lease`, the leaders may skip their read barriers. */
   readonly consistency?: ReadConsistency | undefined;

@@ -25,7 +25,7 @@ interface Compared {
   commands: number;
   /** The first command with each kind of difference. */
   readonly firstWith: Partial<Record<Difference, number>>;
-  /** Its digest at an entry that this node has not reached yet. */
+  /** The member's digest at an entry that this node has not reached yet. */
   digest?: MachineReport['digest'] | undefined;
   /** How often its digest has differed. */
   mismatches: number;

@@ -37,7 +37,7 @@ export class OutcomeLog {
     try {
       for await (const chunk of readRange(this.#fs, this.#path, 0, Number.POSITIVE_INFINITY)) chunks.push(chunk);
     } catch {
-      // It may be missing.
+      // The file may be missing.
     }
     for (const { from, outcomes } of decodeRecords(Buffer.concat(chunks))) {
       for (let at = 0; at < outcomes.length; at += 4) this.recent.set(from + at / 4, readU32LE(outcomes, at));

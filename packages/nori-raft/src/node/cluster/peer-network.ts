@@ -39,7 +39,7 @@ interface Peer {
   heardMs: number;
   /** Why the last connection failed. */
   problem?: string | undefined;
-  /** It runs, but the last handshake failed. `rival`: each has removed the other. */
+  /** The peer runs, but the last handshake failed. `rival`: each has removed the other. */
   refusal?: 'handshake' | 'rival' | undefined;
 }
 
@@ -140,7 +140,7 @@ export class PeerNetwork implements PeerTransport {
     this.#checkCertificates(certificates);
   }
 
-  /** It only warns, because the peers may have other options, and because a running node may never use TLS. */
+  /** The check only warns, because the peers may have other options, and because a running node may never use TLS. */
   #checkCertificates(certificates: PeerCertificates | undefined): void {
     if (certificates === undefined) return;
     const { ca, cert, key } = certificates;

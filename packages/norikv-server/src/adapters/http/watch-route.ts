@@ -30,7 +30,7 @@ const FIELDS = ['keys', 'prefixes', 'initial', 'expiries', 'partial', 'cursor', 
 
 const HEADERS = {
   'content-type': 'text/event-stream',
-  // Both keep proxies from buffering the events: the first for compression, the second in nginx.
+  // These two headers keep proxies from buffering the events: the first for compression, the second in nginx.
   'cache-control': 'no-store, no-transform',
   'x-accel-buffering': 'no',
 };

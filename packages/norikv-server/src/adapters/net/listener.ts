@@ -67,7 +67,7 @@ export class Listener {
   readonly #capacity: PortCapacity;
   /** With a reserve: the sockets without a valid token, oldest first. */
   readonly #anonymous = new Set<Socket>();
-  /** Those of them whose token has been refused. */
+  /** The anonymous sockets whose token has been refused. */
   readonly #unwanted = new Set<Socket>();
   #onEmpty: (() => void) | undefined;
 

@@ -282,7 +282,7 @@ export class SingleOperations {
     throw new NodeError('INTERNAL', 'The node has rejected a read without conditions.');
   }
 
-  /** It proceeds even if the caller disconnects. @throws NodeError */
+  /** The close proceeds even if the caller disconnects. @throws NodeError */
   async closeView(view: Uint8Array, deadlineMs: number): Promise<void> {
     await this.txn({ ...EMPTY_TXN, view, closeView: true }, undefined, deadlineMs, CONNECTED);
   }

@@ -34,7 +34,7 @@ const KEY_COMMAND_FAILS =
 export interface StartDryRunOptions {
   /** What the node has started with. */
   readonly loaded: LoadedConfig;
-  /** Its data directory, as `findDataDir` has found it. */
+  /** The node's data directory, as `findDataDir` has found it. */
   readonly dir: string;
   /** Loads the configuration as a start does, with the same flags and variables. */
   readonly reload: () => Promise<LoadedConfig>;

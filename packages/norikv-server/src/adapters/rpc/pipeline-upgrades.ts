@@ -53,7 +53,7 @@ export class PipelineUpgrades implements UpgradeOffers {
   /** All values have the same encoded size, which keeps simulations repeatable. */
   readonly #id = randomInt(2 ** 31, 2 ** 32);
   readonly #open = new Map<PipelineStream, SocketCarrier>();
-  /** Those that have been told to end, and may not have closed yet. */
+  /** The streams that have been told to end, and may not have closed yet. */
   readonly #yielding = new Set<PipelineStream>();
   #draining = false;
 

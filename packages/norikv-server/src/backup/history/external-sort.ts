@@ -15,7 +15,7 @@ const BLOCK_BYTES = 32 * 1024;
 /** The memory of a buffered record beside its bytes. */
 const RECORD_OVERHEAD_BYTES = 96;
 
-/** Its views stay valid. */
+/** A record whose byte views stay valid. */
 export interface SortedRecord {
   readonly key: Uint8Array;
   /** The key as `keyText`. */

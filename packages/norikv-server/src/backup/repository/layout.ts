@@ -22,7 +22,7 @@ const OBJECT_NAME = /^objects\/[0-9a-f]{64}$/;
 export interface ListedBackup extends BackupSummary {
   readonly name: string;
   readonly sequence: number;
-  /** Its size, if it comes from a listing. */
+  /** The manifest's size, if it comes from a listing. */
   readonly bytes?: number;
 }
 

@@ -15,7 +15,7 @@ import { SnapshotCheck } from './snapshot-check.js';
 import { type WalkedBackup, walkBackups } from './walk.js';
 
 export interface Damage {
-  /** Its name in the repository. */
+  /** The file's name in the repository. */
   readonly file: string;
   /** Continues a sentence that begins with the file's name. */
   readonly problem: string;
@@ -130,7 +130,7 @@ interface GroupCheck extends Shared {
    */
   damage: 'replaceable' | 'lasting' | undefined;
   readonly key: EncryptionKey | undefined;
-  /** It is encrypted, and the key is missing. */
+  /** The backup is encrypted, and the key is missing. */
   readonly isOpaque: boolean;
   /** Of its pieces so far, if it is encrypted. */
   digest?: string | undefined;

@@ -34,7 +34,7 @@ export class Damage {
   wasAbsentInGap = false;
   /** Whether all selected writes are an undo's. */
   isOfUndo = true;
-  /** That of the last write of an undo since. */
+  /** The set ID of the last write that an undo has made since. */
   setId = 0;
   /** A write of unknown origin that has set the key back. An undo may have made it. */
   unmarked: KeyChange | undefined;
@@ -68,7 +68,7 @@ export class Damage {
     if (isFirst && isUndo(change.origin)) {
       if (!takesBack) undos.push(change);
     } else if (this.later !== 'replaced') {
-      // That includes the delete of an absent key: without the damage, it would have deleted the old value.
+      // The delete of an absent key counts too: without the damage, it would have deleted the old value.
       this.later = change.kind === 'put' || change.kind === 'delete' ? 'replaced' : 'extended';
     }
   }

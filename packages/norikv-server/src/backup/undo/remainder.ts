@@ -37,7 +37,7 @@ const isSame = (a: Version | undefined, b: Version | undefined): boolean =>
  */
 export class Remainder {
   readonly plan: UndoPlan;
-  /** They make the changes again that writes of the plan have overtaken. */
+  /** Writes that repeat the changes which the plan's own writes have overtaken. */
   readonly repairs: ConditionalWrite[] = [];
   /** A key of each set that was undone in part before the plan, and is again after going back. */
   readonly tornBefore = new Map<number, Uint8Array>();

@@ -11,7 +11,7 @@ export const weightOf = ({ key, target }: Step): number =>
   Math.max(WEIGHT_MIN, STEP_OVERHEAD_BYTES + 2 * key.length + (target?.value.length ?? 0));
 
 const MARKS = {
-  /** It wrote outside the selection. */
+  /** A transaction wrote outside the selection. */
   outside: 1,
   /** A key has a later write, or is left for another reason. */
   left: 2,

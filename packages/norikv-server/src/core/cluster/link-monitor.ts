@@ -177,7 +177,7 @@ export class LinkMonitor {
     return countHosts(members) - countHosts(members.filter((id) => !this.#isMissing(id)));
   }
 
-  /** The broken links that count against this node. A worse connected peer without a majority bears its own alone. */
+  /** A broken link counts against this node, unless the peer has lost more links and also its majority. */
   get blamed(): string[] {
     const { others } = this;
     return others.filter((id) => {

@@ -130,7 +130,7 @@ export class LeaderLocator {
     // The meta group's leader cannot reach a node that is joining or has moved, so the local replica is of no help.
     const members = group === META_GROUP ? reachable : membersOf(group);
     const others = members.includes(nodeId) ? [] : members.filter((member) => reachable.includes(member));
-    // They take turns, because one may be frozen.
+    // The members take turns, because one may be frozen.
     return others[this.#guesses++ % others.length] ?? nodeId;
   }
 

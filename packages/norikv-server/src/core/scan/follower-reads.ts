@@ -54,7 +54,7 @@ export class FollowerReads {
     const rounds = this.#rounds[consistency];
     rounds.groups = groups;
     let result: Promise<readonly ReadIndex[]> | undefined;
-    // It starts asynchronously even without a running round, so that the scans of one frame share it.
+    // A round starts asynchronously even without a running round, so that the scans of one frame share it.
     const round: Round = () =>
       (result ??= Promise.resolve(rounds.running).then(() => {
         rounds.next = undefined;

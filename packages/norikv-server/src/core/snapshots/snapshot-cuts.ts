@@ -13,7 +13,7 @@ import { sleepUnref } from '../time/waiting.js';
 import { type CommitFreezes, STEP_MS_MAX } from './commit-freezes.js';
 import type { HeldCuts } from './held-cuts.js';
 
-/** Its leader takes the cuts of all snapshots. */
+/** This group's leader takes the cuts of all snapshots. */
 export const COORDINATING_GROUP: GroupId = groupIdAt(0);
 /**
  * While there are writes, each caller of a cut delays the next cut by this much. Short reads of snapshots all go to the

@@ -114,7 +114,7 @@ export class SplitCoordinator {
   onMetaChange(): void {
     if (this.#isRunning || this.#deps.state().split.phase !== 'copying') return;
     this.#isRunning = true;
-    // It rejects only after `close()`, which aborts its sleep.
+    // The run rejects only after `close()`, which aborts its sleep.
     this.#run().catch(() => {});
   }
 

@@ -171,7 +171,7 @@ export class GroupStateMachine {
         continue;
       }
       if (step?.kind === 'decide' && step.changes === undefined && this.logsCopies) {
-        // Its coordinator has learned too late of the feature level, on which a watch may already rely.
+        // The decision's coordinator has learned too late of the feature level, on which a watch may already rely.
         if (writesInSeveralGroups(entry.group, step.votes, txn!)) {
           results[i] = 'void';
           continue;

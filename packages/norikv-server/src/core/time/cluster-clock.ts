@@ -23,7 +23,7 @@ export type ClockStatus =
   | { readonly state: 'skewed'; readonly aheadMs: number }
   /** The clock of the only host has jumped. The node follows it if it still differs after `adoptsInMs`. */
   | { readonly state: 'jumped'; readonly aheadMs: number; readonly adoptsInMs: number }
-  /** It differs from the clock of `nodeId`, and too few nodes respond to decide which is right. */
+  /** The clock differs from that of `nodeId`, and too few nodes respond to decide which is right. */
   | { readonly state: 'disputed'; readonly aheadMs: number; readonly nodeId: MemberId };
 
 export interface ClusterClockOptions {

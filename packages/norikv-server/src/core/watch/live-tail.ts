@@ -82,9 +82,9 @@ export class LiveTail {
   /** With the revision of the filter from which each is covered. */
   readonly #subscribers = new Map<Subscriber, number>();
   readonly #parked = new Set<Subscriber>();
-  /** Those to wake when a group catches up. */
+  /** The subscribers to wake when a group catches up. */
   readonly #lagging = new Set<Subscriber>();
-  /** Those to wake when a window grows. */
+  /** The subscribers to wake when a window grows. */
   readonly #waiting = new Set<Subscriber>();
   readonly #followed = new Map<GroupId, FollowedGroup>();
   readonly #index = new RangeIndex<Subscriber>();

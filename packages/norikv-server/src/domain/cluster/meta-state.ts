@@ -48,7 +48,7 @@ export interface RestoredCluster {
   readonly members: readonly MemberId[];
   readonly zoneOf: (nodeId: MemberId) => string;
   readonly layout: ZonedBootstrap['layout'];
-  /** Those of the release that restores. */
+  /** The capabilities of the release that restores. */
   readonly capabilities: NodeCapabilities;
 }
 

@@ -43,7 +43,10 @@ interface ClientRecord {
   lastTimeMs: number;
   /** The greatest evicted sequence. A sequence up to it that has no outcome may have been applied. */
   evictedSequence: number;
-  /** The table's watermark when the record was created. Rules 1 raise it to the time of each evicted outcome. */
+  /**
+   * The table's watermark when the record was created. Under eviction policy 1, evicting an outcome raises this
+   * watermark to that outcome's time.
+   */
   watermarkMs: number;
   readonly outcomes: OutcomeList;
   /** The memory of all its user's clients. Undefined if this replica does not know the user. */

@@ -23,7 +23,7 @@ interface Bounds {
   readonly watermarkMs: number;
 }
 
-/** Its bounds are those before the first eviction that it has seen. Nothing is known about the writes within them. */
+/** The bounds precede the first eviction that the record has seen. Nothing is known about the writes within them. */
 interface ClientRecord extends Bounds {
   floor: number;
   watermarkMs: number;

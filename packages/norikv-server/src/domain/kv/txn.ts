@@ -27,7 +27,7 @@ export interface Txn {
   readonly checks: readonly TxnCheck[];
   readonly reads: readonly Uint8Array[];
   readonly writes: readonly TxnWrite[];
-  /** It never enters the log. */
+  /** The wait never enters the log. */
   readonly lock?: LockWait | undefined;
   /**
    * Only in the commit of a callback transaction: the ranges that must not have changed in its view. Undefined rather

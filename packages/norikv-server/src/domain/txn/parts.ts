@@ -47,7 +47,7 @@ const txnFor = (parts: GrowingPart[], group: GroupId, groups: number[]): Growing
 
 export const splitTxn = ({ checks, reads, writes }: Txn, groupOf: (key: Uint8Array) => GroupId): SplitTxn => {
   const parts: GrowingPart[] = [];
-  // It holds the groups until the positions of their parts are final.
+  // The layout holds the groups until the positions of their parts are final.
   const layout: Record<keyof TxnLayout, number[]> = { checks: [], reads: [], writes: [] };
   for (const check of checks) txnFor(parts, groupOf(check.key), layout.checks).checks.push(check);
   for (const key of reads) txnFor(parts, groupOf(key), layout.reads).reads.push(key);

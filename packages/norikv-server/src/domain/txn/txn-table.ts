@@ -30,7 +30,7 @@ export interface PreparedPart extends Version {
   readonly timeMs: number;
   /** The locked keys, as `keyText`, each once. */
   readonly keys: readonly string[];
-  /** Those of the keys whose locks are shared, each with its expiry. 0: the key has none, or was absent. */
+  /** The keys whose locks are shared, each with its expiry. 0: the key has none, or was absent. */
   readonly shared?: ReadonlyMap<string, number> | undefined;
   /** What a commit stores. A touch has the key's value here. */
   readonly writes: readonly Change[];
@@ -39,7 +39,7 @@ export interface PreparedPart extends Version {
 /** The proof that an attempt has committed. */
 export interface CommitRecord {
   readonly attempt: AttemptId;
-  /** Those with writes. */
+  /** The prepares with writes. */
   readonly prepares: readonly PreparePosition[];
   /** Only if the decision has the participants' changes. The resolves repeat it. */
   readonly decisionIndex?: number | undefined;

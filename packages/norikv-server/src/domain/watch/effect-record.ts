@@ -37,7 +37,7 @@ const FORMAT_WITH_RESOLVED = 3;
 const FORMAT_WITH_PARTS = 4;
 const NO_BYTES = new Uint8Array(0);
 
-/** Those of a prepare do not count: they take effect in the entry of its resolve. */
+/** The writes of a prepare do not count: they take effect in the entry of its resolve. */
 export const writesOf = ({ operations, txn, step }: Command): readonly (WriteOperation | TxnWrite)[] =>
   txn === undefined || step?.kind === 'prepare' ? operations : txn.writes;
 

@@ -40,7 +40,7 @@ final class Carriers {
   private State state = State.GRPC;
   private @Nullable SocketCarrier socket;
   private long holdEnd = Time.now() - 1_000 * Time.MS;
-  /** It doubles with each hold. */
+  /** The pause doubles with each hold. */
   private long holdPause = 500 * Time.MS;
   private boolean isWakeDue;
 

@@ -37,7 +37,7 @@ final class TransactLoop implements TransactRun.Sender {
   private final Session session;
   private final long timeoutMs;
   private final int maxAttempts;
-  /** It is in every request, because a view does not remember it. */
+  /** The level is in every request, because a view does not remember it. */
   private final Consistency consistency;
   private final long deadline;
   private final OwnWrites ownWrites;

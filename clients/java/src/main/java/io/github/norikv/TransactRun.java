@@ -163,7 +163,7 @@ final class TransactRun {
     return new ScanSource() {
       private @Nullable ScanOverlay overlay;
 
-      /** It does not prefetch: a page that the function never reaches could still cause a conflict. */
+      /** A run's scan does not prefetch: a page that the function never reaches could still cause a conflict. */
       @Override
       public Supplier<ScanResponse> fetch(ScanRequest request, @Nullable String traceparent) {
         return () -> call(() -> use(() -> {

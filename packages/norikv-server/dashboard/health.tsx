@@ -1,5 +1,5 @@
 // The health banner: the overall status, then each problem with its start time and advice.
-import { summarize } from '../src/core/monitoring/cluster-summary.js';
+import { isStarting, summarize } from '../src/core/monitoring/cluster-summary.js';
 import { groupProblems, type ProblemGroup } from '../src/core/monitoring/merge.js';
 import { duration, time } from './format.js';
 import type { Model } from './model.js';
@@ -37,7 +37,9 @@ export const HealthBanner = ({ model, isShort }: { readonly model: Model; readon
     : { mood: 'warn', headline: 'No current data', service: `The page shows the cluster as of ${time(report.atMs)}.` };
   const problems = groupProblems(report.nodes.map(({ nodeId, report: own }) => [nodeId, own?.problems ?? []]));
   const starting = report.nodes.flatMap(({ nodeId, report: own }) =>
-    own === undefined || own.ready ? [] : [`${nodeId}: ${own.reasons.join('; ')}`],
+    own === undefined || own.ready
+      ? []
+      : [`${nodeId}: ${isStarting(own) ? 'The node is starting' : own.reasons.join('; ')}`],
   );
   return (
     <section class={`verdict ${mood}`} aria-label="Cluster health">

@@ -1,5 +1,5 @@
 // The headline of the dashboard and of `norikv top`. A report that is missing never counts as good.
-import type { ClusterReport } from '../../ports/monitoring.js';
+import type { ClusterReport, NodeReport } from '../../ports/monitoring.js';
 import { describeAvailability, describeTolerance, leaderlessCount } from './group-summary.js';
 import { isProgress } from './merge.js';
 
@@ -14,9 +14,9 @@ export interface ClusterSummary {
 
 /** For this long after its start, a node that is not ready takes running nodes for unreachable. */
 const STARTING_MS = 10_000;
-/** These say that a group lacks some of its redundancy. */
-const LESS_REDUNDANT: readonly string[] = ['FEW_COPIES', 'REPLICA_BEHIND'];
 const PROGRESS = { mood: 'warn', headline: 'Work in progress' } as const;
+
+export const isStarting = ({ ready, uptimeMs }: NodeReport): boolean => !ready && uptimeMs < STARTING_MS;
 
 export const summarize = (cluster: Cluster): ClusterSummary => {
   const { nodeId, nodes, groups, problems } = cluster;
@@ -25,7 +25,7 @@ export const summarize = (cluster: Cluster): ClusterSummary => {
   if (nodes.some(({ report }) => report?.split?.phase === 'restarting'))
     return { ...PROGRESS, service: 'The nodes restart to complete the split, so requests have to wait.' };
   const own = nodes.find((node) => node.nodeId === nodeId)?.report;
-  if (own === undefined || groups.length === 0 || (!own.ready && own.uptimeMs < STARTING_MS))
+  if (own === undefined || groups.length === 0 || isStarting(own))
     return { ...PROGRESS, service: `Node ${nodeId} is starting, and does not know the state of the cluster yet.` };
   const headline = troubleOf(cluster);
   return { mood: headline ? 'warn' : 'good', headline: headline ?? 'Healthy', service: serviceOf(cluster) };
@@ -34,11 +34,13 @@ export const summarize = (cluster: Cluster): ClusterSummary => {
 /** A problem is reported only after a few seconds, so the states of the nodes and groups count too. */
 const troubleOf = ({ nodes, groups, problems }: Cluster): string | undefined => {
   if (problems.length > 0) return problems.every(isProgress) ? PROGRESS.headline : 'Degraded';
-  const silent = nodes.find(({ state }) => state !== 'alive');
+  const [silent, ...more] = nodes.filter(({ state }) => state !== 'alive');
+  if (more.length > 0) return `${1 + more.length} nodes do not respond`;
   if (silent !== undefined) return `Node ${silent.nodeId} is ${silent.state === 'left' ? 'stopped' : 'unreachable'}`;
   if (nodes.some(({ report }) => report?.ready === false)) return 'Not all nodes are ready';
   if (nodes.some(({ report }) => report === undefined)) return 'Waiting for reports';
-  return leaderlessCount(groups) > 0 ? 'Electing a leader' : undefined;
+  if (leaderlessCount(groups) > 0) return 'Electing a leader';
+  return nodes.some(({ leaving }) => leaving) ? PROGRESS.headline : undefined;
 };
 
 const serviceOf = (cluster: Cluster): string => {
@@ -55,10 +57,12 @@ const serviceOf = (cluster: Cluster): string => {
 const survivalOf = ({ nodes, problems, replicationFactor }: Cluster): string => {
   const running = nodes.filter(({ state }) => state === 'alive');
   const least = Math.min(...running.map(({ report }) => report?.replication?.failureTolerance ?? -1));
+  if (running.length === 0 || least < 0) return '';
   const isFull = 2 * least + 1 >= replicationFactor;
   const isContradicted =
-    nodes.some(({ report }) => report?.ready === false) ||
-    (isFull && problems.some(({ code }) => LESS_REDUNDANT.includes(code)));
-  const isKnown = running.length > 0 && (least === 0 || (least > 0 && !isContradicted));
-  return isKnown ? ` The cluster ${describeTolerance(least)}.` : '';
+    least === 0
+      ? running.every(({ stopObstacles }) => stopObstacles?.length === 0)
+      : running.some(({ report, stopObstacles = [] }) => !report!.ready || stopObstacles.length > 0) ||
+        (isFull && problems.some(({ code }) => code === 'FEW_COPIES' || code === 'REPLICA_BEHIND'));
+  return isContradicted ? '' : ` The cluster ${describeTolerance(least)}.`;
 };

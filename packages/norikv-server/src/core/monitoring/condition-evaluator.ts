@@ -26,7 +26,7 @@ const JUMP_MS = 1000;
 interface ActiveCondition {
   condition: Condition;
   readonly firstMs: number;
-  /** When it last began. An intermittent load keeps its first start. */
+  /** When it last began. A load keeps its start across pauses of up to `PENDING_MS`. */
   sinceMs: number;
   lastMs: number;
 }
@@ -70,7 +70,8 @@ export class ConditionEvaluator {
       if (seen === undefined) this.#seen.set(id, { condition, firstMs: atMs, sinceMs: atMs, lastMs: atMs });
       else {
         const isLoad = isRate(condition) || condition.code === 'PROCESS_BUSY';
-        if (!isLoad && seen.lastMs !== last?.monotonicMs) seen.sinceMs = atMs;
+        const hasPaused = seen.lastMs !== last?.monotonicMs;
+        if (hasPaused && (!isLoad || atMs - seen.lastMs > PENDING_MS)) seen.sinceMs = atMs;
         seen.condition = condition;
         seen.lastMs = atMs;
       }

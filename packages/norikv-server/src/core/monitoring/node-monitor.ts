@@ -24,7 +24,7 @@ const hottest = (now: Readonly<Float64Array>, before: Readonly<Float64Array>, se
 };
 
 const settingsOf = ({ replication, leadership }: HealthInput): string[] => [
-  `The replication factor was set to ${replication.factor}.`,
+  `The replication factor is now ${replication.factor}.`,
   `The leader zones were set to ${leadership!.zones.join(', ') || 'none'}.`,
 ];
 
@@ -88,7 +88,10 @@ export class NodeMonitor {
       uptimeMs,
       ready,
       reasons,
-      problems,
+      // The problems are those of the last sample, since which the nodes may have returned.
+      problems: others.every(({ state }) => state === 'alive')
+        ? problems.filter(({ code }) => code !== 'NODE_AWAY')
+        : problems,
       storage,
       log,
       sees: Object.fromEntries(others.map((node) => [node.nodeId, node.state])),

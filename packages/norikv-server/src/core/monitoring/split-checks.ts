@@ -61,8 +61,10 @@ const outgrown = ({ nodes, replication, split, measures }: HealthInput): Conditi
   const { replicaBytes, roomBytes } = split!;
   const advise = (subject: string, message: string, purpose: string): Condition[] =>
     warning('SPLIT_ADVISED', subject, message, `${purpose}, run norikv split. ${COST} ${roomOf(roomBytes)}${KEEP}`);
-  // A further member beside one that is leaving or down is its replacement.
+  // A further member beside one that is leaving or down is its replacement. Enough members for an automatic split
+  // are seen here only while the cluster map lags a change of the factor.
   const isIdle =
+    nodes.length < automaticSplitMembers(replication.factor) &&
     nodes.length > Math.max(REPLICATION_FACTOR, replication.wanted) &&
     nodes.every(({ state, leaving }) => state === 'alive' && !leaving);
   const { diskBytes, diskFreeBytes } = measures;

@@ -33,6 +33,15 @@ test('the restart of a split is progress', () => {
   expect(textOf([READY, restarting, undefined])).toMatch(/^Work in progress: .* split, so requests have to wait\.$/);
 });
 
+test.each([
+  [1, ['A replica is moving.']],
+  [0, []],
+])('a tolerance of %i is omitted beside the stop obstacles %j', (failureTolerance, stopObstacles) => {
+  const report = { ...READY, replication: { failureTolerance } };
+  const nodes = ['n1', 'n2', 'n3'].map((nodeId) => ({ nodeId, state: 'alive', report, stopObstacles }));
+  expect(textOf([], { nodes })).toBe('Healthy: The Raft group is available.');
+});
+
 test('full redundancy is not promised beside a problem that denies it', () => {
   for (const code of ['FEW_COPIES', 'REPLICA_BEHIND']) {
     const problems = [problem(code)];

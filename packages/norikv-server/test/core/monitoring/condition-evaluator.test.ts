@@ -136,6 +136,12 @@ test('an outage that follows another has its own start', () => {
   expect(diagnose(12, input).map(({ sinceMs }) => sinceMs)).toEqual([11_000, 11_000]);
 });
 
+test('a load keeps its start across a short pause, but not across a long one', () => {
+  const busyExcept = (from, to) => (second) => (second >= from && second <= to ? {} : { measures: { lateMs: 500 } });
+  const startOf = (from, to) => diagnose(20, busyExcept(from, to))[0].sinceMs;
+  expect([startOf(10, 10), startOf(10, 15)]).toEqual([startOf(0, -1), 16_000]);
+});
+
 test('reports a flapping node as NODE_FLAPS', () => {
   const flapping = (s: number) => ({ nodes: (s % 20 < 10 ? THREE : clusterOf(['alive', 'suspect', 'alive'])).nodes });
   expect(diagnose(80, flapping)).toMatchObject([{ code: 'NODE_FLAPS', message: expect.stringMatching(/n2 .*times/) }]);

@@ -163,6 +163,12 @@ test('lists one count of under-replicated groups, although the nodes count at di
   expect(groupProblems(found)).toMatchObject([{ message: '5.', otherMessages: [] }]);
 });
 
+test('a report omits the absence of a node that has returned since the last sample', () => {
+  const status = { nodeId: 'n1', problems: [{ code: 'NODE_AWAY' }, { code: 'DISK_SLOW' }] };
+  const countBeside = (state) => new NodeMonitor().report(status, clusterMapOf('alive', state), 0, 0).problems.length;
+  expect(['left', 'alive'].map(countBeside)).toEqual([2, 1]);
+});
+
 const clusterMapOf = (...states: ClusterSnapshot['nodes'][number]['state'][]): ClusterSnapshot => {
   const nodes = states.map((state, i) => ({
     nodeId: `n${i + 1}`,

@@ -19,7 +19,7 @@ const sample = ({
 }) => {
   const { phase = 'none', automatic = true, ...split } = own;
   return {
-    ...{ nodes, monotonicMs: atMs, groupCount: 1, replication: { wanted: 3 } },
+    ...{ nodes, monotonicMs: atMs, groupCount: 1, replication: { factor: 3, wanted: 3 } },
     measures: { diskBytes: 200 * GIB, diskFreeBytes: freeBytes, responses: new Map([['OK', responses]]) },
     cpu: { loopBusyMs: busyMs, processMs: cpuMs, machineIdleMs: 0, cores: 1 },
     split: { status: { phase, automatic }, replicaBytes: GIB, roomBytes: 2 * GIB, leads: true, gets: 0, ...split },
@@ -39,6 +39,10 @@ test.each([
   expect(found(now)).toEqual([expect.stringMatching(`^SPLIT_ADVISED: .*${text}.*run norikv split\\. It needs disk`)]);
   expect(found({ ...now, ...CHOSEN })).toEqual([]);
   expect(found({ ...now, phase: 'cancelled', automatic: false })).toEqual([]);
+});
+
+test('advises no split to five members whose cluster map still has the former factor', () => {
+  expect(found({ nodes: members('n1', 'n2', 'n3', 'n4', 'n5') })).toEqual([]);
 });
 
 test('is silent within the limits, and for a fourth member that replaces another', () => {

@@ -580,12 +580,12 @@ class LevelSnapshot extends AbstractSnapshot {
   }
 }
 
-/** Picks the bounds and the direction. */
+/** Picks the bounds and the direction. abstract-level specifies that `gte` overrides `gt`, and `lte` overrides `lt`. */
 const rangeOptions = ({ gte, gt, lte, lt, reverse }: LevelRange): LevelRange => ({
   gte: boundOf(gte),
-  gt: boundOf(gt),
+  gt: gte === undefined ? boundOf(gt) : undefined,
   lte: boundOf(lte),
-  lt: boundOf(lt),
+  lt: lte === undefined ? boundOf(lt) : undefined,
   reverse,
 });
 

@@ -2,7 +2,7 @@
 import { MemoryFileSystem } from 'nori-io/memory';
 import { expect, onTestFinished, test } from 'vitest';
 import { NoriLevel } from '../src/abstract-level.js';
-import { inlineExecutor } from '../src/index.js';
+import { inlineExecutor, Lsm, WriteBatch } from '../src/index.js';
 
 const open = async () => {
   const fs = new MemoryFileSystem();
@@ -105,4 +105,26 @@ test('Lsm refuses an empty lower bound or a TTL of a delete, and an undefined sn
   expect(await lsm.getString('a')).toBe('old');
   await lsm.deleteRange({ gte: '' });
   expect(await lsm.get('a')).toBeUndefined();
+});
+
+test('Lsm applies both of two bounds on one side, and NoriLevel the inclusive one, as abstract-level does', async () => {
+  const level = await open();
+  for (const key of 'abcde') await level.put(key, '');
+  const range = { gte: 'a', gt: 'b', lt: 'd', lte: 'e' };
+  expect((await level.keys(range).all()).join('')).toBe('abcde');
+  await level.lsm.deleteRange(range);
+  expect((await level.keys().all()).join('')).toBe('abde');
+});
+
+test('apply refuses a duration or Unix seconds as an expiry, unless the caller keeps the time', async () => {
+  const fs = new MemoryFileSystem();
+  const options = { fs, executor: inlineExecutor(fs), wal: false };
+  const putWith = (expiry) => new WriteBatch().put(Buffer.from('k'), Buffer.from('v'), expiry);
+  await using db = await Lsm.open({ ...options, dir: '/a' });
+  db.apply(putWith(Date.now() + 60_000));
+  for (const expiry of [60_000, 1_800_000_000]) expect(() => db.apply(putWith(expiry))).toThrow('no Unix time');
+  expect(await db.getString('k')).toBe('v');
+  await using own = await Lsm.open({ ...options, dir: '/b', expiry: { readNowMs: () => 0, durableNowMs: () => 0 } });
+  own.apply(putWith(60_000));
+  expect(await own.getString('k')).toBe('v');
 });

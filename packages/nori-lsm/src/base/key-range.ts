@@ -18,24 +18,27 @@ export const BOUND_NAMES = ['gte', 'gt', 'lte', 'lt', 'prefix'] as const;
 export const EVERY_KEY: KeyRange = { lower: NO_BYTES, upper: undefined };
 
 /**
- * Converts bounds and prefix to a range.
+ * Intersects the bounds and the prefix.
  * @throws LsmError `LSM_INVALID_ARGUMENT`
  */
 export const rangeOf = (options: KeyBounds): KeyRange => {
-  let lower = NO_BYTES;
-  let upper: Uint8Array | undefined;
-  if (options.gte !== undefined) lower = copyOf(boundOf(options.gte));
-  else if (options.gt !== undefined) lower = keyAfter(boundOf(options.gt)) as Uint8Array<ArrayBuffer>;
-  if (options.lte !== undefined) upper = keyAfter(boundOf(options.lte));
-  else if (options.lt !== undefined) upper = copyOf(boundOf(options.lt));
+  let lower: Uint8Array = options.gte === undefined ? NO_BYTES : copyOf(boundOf(options.gte));
+  let upper: Uint8Array | undefined = options.lt === undefined ? undefined : copyOf(boundOf(options.lt));
+  if (options.gt !== undefined) lower = higherOf(lower, keyAfter(boundOf(options.gt)));
+  if (options.lte !== undefined) upper = lowerOf(upper, keyAfter(boundOf(options.lte)));
   if (options.prefix !== undefined) {
     const prefix = boundOf(options.prefix);
-    if (compareKeys(prefix, lower) > 0) lower = copyOf(prefix);
-    const end = prefixEnd(prefix);
-    if (end !== undefined && (upper === undefined || compareKeys(end, upper) < 0)) upper = end;
+    lower = higherOf(lower, copyOf(prefix));
+    upper = lowerOf(upper, prefixEnd(prefix));
   }
   return { lower, upper };
 };
+
+const higherOf = (a: Uint8Array, b: Uint8Array): Uint8Array => (compareKeys(a, b) < 0 ? b : a);
+
+/** Undefined is no bound. */
+const lowerOf = (a: Uint8Array | undefined, b: Uint8Array | undefined): Uint8Array | undefined =>
+  a === undefined || (b !== undefined && compareKeys(b, a) < 0) ? b : a;
 
 /**
  * Validates and encodes a bound or seek key.

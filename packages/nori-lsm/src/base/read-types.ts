@@ -17,7 +17,7 @@ export interface ReadOptions {
   readonly snapshot?: Snapshot | undefined;
 }
 
-/** A key range. `prefix` is intersected with the bounds. `gte` overrides `gt`, and `lte` overrides `lt`. */
+/** A key range. A key must satisfy the prefix and every bound. */
 export interface KeyBounds {
   readonly gte?: Bytes | undefined;
   readonly gt?: Bytes | undefined;

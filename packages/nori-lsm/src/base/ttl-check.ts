@@ -1,3 +1,4 @@
+import type { Clock } from 'nori-io';
 import { invalid } from './errors.js';
 
 const YEAR_MS = 31_536_000_000;
@@ -9,4 +10,11 @@ export const refuseTimestamp = (ttlMs: number | undefined = 0): void => {
     `ttlMs is ${ttlMs}, which looks like a Unix time; pass a duration. ` +
       'One between 55 and 68 years must be a multiple of 365 days',
   );
+};
+
+/** Refuses an expiry before 1975 on a clock after 2020. Such a number is a duration, or a Unix time in seconds. */
+export const refuseDurations = (expiriesMs: readonly number[], count: number, clock: Pick<Clock, 'now'>): void => {
+  const early = expiriesMs.find((expiresAtMs, row) => row < count && expiresAtMs > 0 && expiresAtMs < 5 * YEAR_MS);
+  if (early === undefined || clock.now() < 50 * YEAR_MS) return;
+  throw invalid(`Nothing was written: expiresAtMs is ${early}, which is no Unix time in milliseconds. Add Date.now()`);
 };

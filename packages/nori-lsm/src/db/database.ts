@@ -16,7 +16,7 @@ import type {
 } from '../base/maintenance-types.js';
 import type { Durability, KeyspaceSettings } from '../base/options.js';
 import { FragmentedRangeTombstones } from '../base/range-tombstones.js';
-import { refuseTimestamp } from '../base/ttl-check.js';
+import { refuseDurations, refuseTimestamp } from '../base/ttl-check.js';
 import type { BatchOperation, ConditionalWriteOptions, WriteOptions } from '../base/write-types.js';
 import { freedBytesOf } from '../compaction/space-picker.js';
 import { absolutePath, checkDurability, type ResolvedOptions } from '../context/options.js';
@@ -208,6 +208,7 @@ export class Database {
         'The batch was not applied because tables are being ingested. Await whenWritable, then retry.',
       );
     }
+    if (this.options.expiresByClock) refuseDurations(batch.expiries, batch.count, this.clock);
     this.engine.apply(batch);
   }
 

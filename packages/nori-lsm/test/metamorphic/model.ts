@@ -57,8 +57,8 @@ export class KeyModel {
 /** True if a cursor with these options shows `key`. */
 export const isInRange = (key: Uint8Array, { gte, gt, lte, lt, prefix }: RangeOptions): boolean => {
   const against = (bound: RangeOptions['gte']): number => compareKeys(key, bound as Uint8Array);
-  if (gte !== undefined ? against(gte) < 0 : gt !== undefined && against(gt) <= 0) return false;
-  if (lte !== undefined ? against(lte) > 0 : lt !== undefined && against(lt) >= 0) return false;
+  if ((gte !== undefined && against(gte) < 0) || (gt !== undefined && against(gt) <= 0)) return false;
+  if ((lte !== undefined && against(lte) > 0) || (lt !== undefined && against(lt) >= 0)) return false;
   return prefix === undefined || (prefix as Uint8Array).every((byte, i) => byte === key[i]);
 };
 

@@ -38,6 +38,8 @@ writeFileSync(
   join(cwd, 'package.json'),
   JSON.stringify({ name: 'release', private: true, workspaces: ['packages/*'] }),
 );
+// Without a lock file, changesets finds no member, and succeeds without publishing.
+writeFileSync(join(cwd, 'package-lock.json'), '{}');
 cpSync(join(root, '.changeset/config.json'), join(cwd, '.changeset/config.json'));
 
 const changeset = [join(root, 'node_modules/@changesets/cli/bin.js'), 'publish', '--no-git-tag'];

@@ -41,7 +41,7 @@ export const WHOLE_TRANSACTION_MUTANTS: readonly DirectedMutant[] = [
   ),
   directed(
     'cursor-forgets-starts',
-    watches('from each of its cursors'),
+    watches('between a decision and its resolve'),
     'A resumed watch repeats a part at its resolve.',
     patch(STREAM, 'if (starts !== undefined) this.#merge', 'if (false) this.#merge'),
   ),

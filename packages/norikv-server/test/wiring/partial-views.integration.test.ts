@@ -91,9 +91,11 @@ describe('three leaders', () => {
 
   test('a scan in flight is rechecked too (rule 21)', async () => {
     const view = await open(`${a}first`);
-    const respond = hold(nodeOf(a).forwarder, 'scan', 'after');
     const page = scan(view, `${a}x`).catch(({ code }) => code);
+    // The view reads the page by a second scan of the same service.
+    const respond = hold(nodeOf(a).service, 'scan', 'after');
     await cluster.clock.advanceAsync(20);
+    expect(await Promise.race([page, 'in flight'])).toBe('in flight');
     const resolve = hold(Participant.prototype, 'resolve', 'before');
     await settle(send({ writes: [putOf(`${a}x`, 'new'), putOf(c, 'new')] }));
     const result = await get(view, c);

@@ -134,10 +134,26 @@ describe('at the current feature level', () => {
     let delivered = 0;
     for (const [at, { cursor, changes }] of watcher.batches.entries()) {
       delivered += changes.length;
-      const resumed = await watch({ keys, cursor }, `n${1 + (at % 3)}`);
-      expect(resumed.changes.toSorted()).toEqual(watcher.changes.slice(delivered).toSorted());
+      const resumed = new Watcher(cluster, `n${1 + (at % 3)}`, { keys, cursor });
+      await settle();
+      resumed.feed.close();
+      expect([resumed.isSynced, resumed.changes.toSorted()]).toEqual([
+        true,
+        watcher.changes.slice(delivered).toSorted(),
+      ]);
     }
     expect(delivered).toBe(10);
+  });
+
+  test('a watch that resumes between a decision and its resolve repeats no part (rule 32)', async () => {
+    const [a, , h] = freshKeys();
+    const watcher = await watch({ keys: [a, h] });
+    around(Resolver.prototype, 'commit', async () => {});
+    await putAll([a, h], '1');
+    await settle();
+    const { cursor } = watcher.batches.find(({ changes }) => changes.length > 0);
+    const resumed = await watch({ keys: [a, h], cursor }, 'n2');
+    expect([watcher.changes.length, resumed.changes]).toEqual([2, []]);
   });
 
   test.each([
@@ -182,7 +198,7 @@ describe('at the current feature level', () => {
     const watcher = new Watcher(cluster, 'n1', { keys, cursor: first.last.cursor });
     onTestFinished(() => watcher.feed.close());
     await cluster.clock.advanceAsync(900);
-    expect([watcher.changes, mostBytes > 0 && mostBytes < 512 * 1024]).toEqual([[], true]);
+    expect([watcher.changes, mostBytes > 0 && mostBytes < 256 * 1024]).toEqual([[], true]);
     restore();
     await cluster.until(() => watcher.isSynced, 10);
     expect(watcher.changes).toHaveLength(72);

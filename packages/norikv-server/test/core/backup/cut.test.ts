@@ -187,8 +187,14 @@ test('a duplicate of a pause neither extends it nor makes an old report valid (r
   expect(await complete(participant.run({ kind: 'resume', attempt: 'x', ends }))).toEqual([]);
 });
 
+/** A quorum can answer a barrier before it has stored the leader's last entry. */
+const putBehindPassedBarrier = (): void => {
+  vi.spyOn(cluster.node('a').log, 'readBarrier').mockResolvedValue(undefined);
+  cluster.put(A, VALUE);
+};
+
 test.each([
-  ['its last entry is not committed', () => void cluster.put(A, VALUE)],
+  ['its last entry is not committed', putBehindPassedBarrier],
   ['its lease has ended', () => cluster.pass(950)],
 ])('a leader without a quorum confirms nothing when %s', async (_, prepare) => {
   await cluster.pass(300);
@@ -207,10 +213,11 @@ test('a leader does not confirm an entry that its successor has replaced (rule 1
   const clock = new NodeClock(cluster.clock, 0);
   const participant = new CutParticipant({ ...cluster.node('a'), clock });
   for (const other of ['b', 'c']) cluster.network.disconnect('a', other);
-  cluster.put(A, VALUE);
+  putBehindPassedBarrier();
   await cluster.pass(1);
   const ends = await complete(participant.run({ kind: 'pause', attempt: 'x' }));
   const confirmed = participant.run({ kind: 'resume', attempt: 'x', ends });
+  await cluster.pass(1);
   // The participant's next poll comes only after the new leader's entry.
   clock.stop();
   await cluster.pass(5000);

@@ -34,7 +34,7 @@ export const Overview = ({ model }: { readonly model: Model }) => {
       <dl class="tiles">
         <Tile
           name="Nodes reporting"
-          value={`${nodes.filter(({ report }) => report !== undefined).length} of ${nodes.length}`}
+          value={`${nodes.filter(({ state, report }) => state === 'alive' && report !== undefined).length} of ${nodes.length}`}
         />
         <Tile name="Replicas" {...replicas(model.report)} />
         <Tile name="Leader" {...leaders(model.report)} />

@@ -66,8 +66,7 @@ const nodesDown: Check = ({ nodes, replaceAfterMs }) =>
       subject: nodeId,
       isCritical: state === 'dead',
       criticalAfterMs: state === 'left' ? replaceAfterMs : SUSPECT_CRITICAL_MS,
-      message:
-        state === 'left' ? `Node ${nodeId} was stopped and has not restarted.` : `Node ${nodeId} is unreachable.`,
+      message: state === 'left' ? `Node ${nodeId} was stopped and has not rejoined.` : `Node ${nodeId} is unreachable.`,
       advice:
         'Restart the node, and check its host if that fails. ' +
         'If its disk is lost, start it with an empty data directory, or decommission it. ' +

@@ -119,12 +119,17 @@ export class ClusterWatcher implements ClusterWatch {
     }
     const obstacles = this.#stopObstacles(cluster, nowMs);
     const observed = this.groupsOf(cluster);
-    const nodes = hostMembers(cluster.nodes).map((host): ClusterNode => {
+    const hosts = hostMembers(cluster.nodes).map((host): ClusterNode => {
       const members = cluster.nodes.flatMap((member, position) =>
         hostOf(member.nodeId) === host.nodeId ? { ...member, leads: rolesOf(observed, position).leads } : [],
       );
       return { ...host, ...this.#hostReportOf(members, from, nowMs), stopObstacles: obstacles.get(host.nodeId) };
     });
+    const problems = mergeProblems(new Map(hosts.map((node) => [node.nodeId, node.report?.problems ?? []])));
+    // A node's problems are up to a poll older than the cluster map, so they can outlast the obstacles.
+    const isContradicted =
+      problems.some(({ code }) => code === 'FEW_COPIES') && hosts.every((node) => node.stopObstacles?.length === 0);
+    const nodes = isContradicted ? hosts.map((node) => ({ ...node, stopObstacles: undefined })) : hosts;
     const hostAt = cluster.nodes.map((member) => nodes.findIndex((host) => host.nodeId === hostOf(member.nodeId)));
     const groups = observed.map(({ copies: _, ...group }) => ({
       ...group,
@@ -140,7 +145,7 @@ export class ClusterWatcher implements ClusterWatch {
       replicationFactor: cluster.replicationFactor,
       nodes,
       groups,
-      problems: mergeProblems(new Map(nodes.map((node) => [node.nodeId, node.report?.problems ?? []]))),
+      problems,
     };
     return { next: this.#position, report };
   }

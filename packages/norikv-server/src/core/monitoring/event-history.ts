@@ -64,7 +64,8 @@ const ruleFor = (event: VizEvent): EventRule | undefined => {
   });
   switch (event.type) {
     case 'node.ready':
-      return once('neutral', 'Ready to serve requests.');
+      // The node may still have to catch up before `/readyz` passes.
+      return once('neutral', 'Started.');
     case 'node.draining':
       return once('neutral', 'Shutting down.');
     case 'node.writes_refused':

@@ -104,7 +104,7 @@ test('a starting node does not report the members as new', () => {
   const events = new EventHistory();
   const joined = (memberId) => ({ type: 'swim.alive', atMs: 1, memberId, incarnation: 1, reason: 'joined' });
   for (const event of [joined('n2'), { type: 'node.ready', atMs: 1 }, joined('n3')]) events.record(event);
-  expect(events.since(0).map(({ message }) => message)).toEqual(['Ready to serve requests.', 'Node n3 joined.']);
+  expect(events.since(0).map(({ message }) => message)).toEqual(['Started.', 'Node n3 joined.']);
 });
 
 test('extends the entry of an ongoing problem and keeps it for an hour', () => {
@@ -320,6 +320,7 @@ test.each([
   { fault: 'suspect', seconds: 1, safe: [false, false, undefined] },
   { fault: 'not ready', seconds: 2, safe: [false, false, true] },
   { fault: 'silent', seconds: 3, safe: [undefined, undefined, undefined] },
+  { fault: 'still reporting few copies', seconds: 2, safe: [undefined, undefined, undefined] },
 ])('the other two nodes cease to be safe to stop when one is $fault', async ({ fault, seconds, safe }) => {
   const clock = new VirtualClock();
   let third = 'well';
@@ -334,7 +335,9 @@ test.each([
       reachable: () => (third === 'disconnected' ? ['n2'] : ['n2', 'n3']),
       call: async (nodeId) => {
         if (nodeId === 'n3' && third === 'silent') throw new Error('timed out');
-        return encodeReport(report(nodeId === 'n2' || third !== 'not ready'));
+        const fewCopies = { code: 'FEW_COPIES', subject: '', message: 'A group is under-replicated.', advice: '' };
+        const problems = nodeId === 'n3' && third === 'still reporting few copies' ? [fewCopies] : [];
+        return encodeReport({ ...report(nodeId === 'n2' || third !== 'not ready'), problems });
       },
     }),
   });

@@ -26,5 +26,7 @@ export default {
     setupFiles: mutant ? test.setupFiles : [...test.setupFiles, encryptMemory],
     testTimeout: test.testTimeout,
     maxWorkers: 1,
+    // The cache would serve a file as an earlier mutant has left it.
+    fsModuleCache: false,
   },
 };

@@ -1,7 +1,7 @@
 // Runs the checks of test/platforms on the packed archive, with the Windows build of Node.js under Wine.
 import { copyFileSync, existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { join, relative } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { CHECK_FILES, createProject } from '../platforms/project.mjs';
 import { commandRunner } from '../support/command-runner.js';
@@ -9,11 +9,20 @@ import { lacking, runs } from '../support/prerequisites.js';
 
 const TIMEOUT_MS = 1_200_000;
 const NODE = join(process.env.NORI_WINDOWS_NODE ?? '$NORI_WINDOWS_NODE', 'node.exe');
+/** A Debian root with Wine 10. Wine 8 cannot reserve address space as Node.js 26 does. */
+const WINE_ROOT = process.env.NORI_WINE_ROOT ?? '$NORI_WINE_ROOT';
+const ENTER_ROOT = `
+  ip link set lo up
+  mount --bind "$HOME" "$0/home"
+  mount -t tmpfs none "$0/tmp"
+  for each in dev proc sys; do mount --rbind "/$each" "$0/$each"; done
+  echo '127.0.0.1 localhost' >"$0/etc/hosts"
+  HOME=/home exec chroot "$0" sh -ec "$1"`;
 /** A network with only loopback, and processes that all end with the first. */
 const NAMESPACES = ['--net', '--pid', '--mount-proc', '--kill-child'];
 
 const isSkipped =
-  lacking(runs('wine', '--version'), 'install Wine') ||
+  lacking(existsSync(join(WINE_ROOT, 'usr/lib/wine/wine64')), 'set NORI_WINE_ROOT, as .ci/run does') ||
   lacking(existsSync(NODE), 'set NORI_WINDOWS_NODE to a folder with node.exe, as .ci/run does') ||
   lacking(runs('unshare', ...NAMESPACES, 'ip', 'link'), 'run as root on Linux, with iproute2');
 
@@ -24,12 +33,10 @@ describe.skipIf(isSkipped)('under Wine', () => {
   const project = (): string => join(home, '.wine/drive_c/project');
 
   const isolated = (script: string, cwd: string): Promise<unknown> =>
-    run('unshare', [...NAMESPACES, 'sh', '-ec', `ip link set lo up; ${script}`], {
-      cwd,
+    run('unshare', [...NAMESPACES, 'sh', '-ec', ENTER_ROOT, WINE_ROOT, `cd /home/${relative(home, cwd)}; ${script}`], {
       env: {
-        PATH: process.env.PATH,
+        PATH: '/usr/sbin:/usr/bin:/sbin:/bin',
         HOME: home,
-        TMPDIR: home,
         LC_ALL: 'C.UTF-8',
         WINEDEBUG: '-all',
         // Wine would offer to download .NET and a browser engine.

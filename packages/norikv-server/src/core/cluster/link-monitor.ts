@@ -223,8 +223,9 @@ export class LinkMonitor {
   /**
    * Tests the route to a peer at once, and takes a relay that responds first. It neither suspects nor confirms
    * anything, so that callers cannot make a short stall move the leaders.
+   * @param refusedBy a relay that has refused a call, as a starting node does while it already answers probes
    */
-  async check(nodeId: string): Promise<void> {
+  async check(nodeId: string, refusedBy?: string): Promise<void> {
     const { clock } = this.#deps;
     const peer = this.#peer(nodeId);
     const { relay, checkedMs = Number.NEGATIVE_INFINITY } = peer;
@@ -233,7 +234,7 @@ export class LinkMonitor {
     const reach = async (via: string): Promise<unknown> => (await this.#ask(via, [nodeId], ''))[0];
     let works = false;
     const usual = (relay === undefined ? this.#probe(nodeId) : reach(relay.via)).then((response) => {
-      works = response !== undefined;
+      works = response !== undefined && (relay === undefined || relay.via !== refusedBy);
     });
     await within(clock, HEAD_START_MS, usual);
     if (works) return;

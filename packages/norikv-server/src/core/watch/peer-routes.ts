@@ -40,8 +40,8 @@ export class PeerRoutes implements PeerCalls {
     try {
       return await this.poll(target, method, body, timeoutMs);
     } catch (error) {
-      // A relay can fail with any code.
-      if (via !== undefined || asNodeError(error).code === 'UNAVAILABLE') void this.#links.check(target);
+      if (asNodeError(error).code === 'UNAVAILABLE') void this.#links.check(target, via);
+      else if (via !== undefined) void this.#links.check(target);
       throw error;
     } finally {
       timer.cancel();

@@ -101,10 +101,15 @@ test('import counts the rows that it skips, and leaves their keys unchanged', as
   expect(await values()).toEqual(['new', 'old', 'second', 'new']);
 });
 
-test('import writes nothing if a late line is bad, and does not wait for the rest of stdin', async () => {
+test('import writes nothing if a late line is bad, and does not wait for stdin after a syntax error', async () => {
   const rows = Array.from({ length: 5000 }, (_, i) => ({ key: `bad:${i}`, value: 'x'.repeat(100) }));
   const input = Buffer.from(jsonLines([...rows, { key: 'bad:last', value: '', ttl: 5 }, ...rows.slice(0, 9)]));
-  expect(await run(['import', '-'], { input, isEndless: true })).toMatchObject({
+  const broken = Buffer.from(`${jsonLines(rows)}{"key" 1}\n`);
+  expect(await run(['import', '-'], { input: broken, isEndless: true })).toMatchObject({
+    code: 1,
+    stderr: expect.stringMatching(/^norikv: INVALID_INPUT: stdin: line 5001.* Nothing was written.\n$/),
+  });
+  expect(await run(['import', '-'], { input })).toMatchObject({
     code: 1,
     stderr: expect.stringMatching(
       /^norikv: INVALID_INPUT: stdin: line 5001: unknown field "ttl".* Nothing was written.\n$/,

@@ -14,11 +14,13 @@ export const isRaftEvent = ({ code = '' }: MergedEvent): boolean => RAFT_CODES.t
 export const isMembershipEvent = ({ code = '' }: MergedEvent): boolean => MEMBERSHIP_CODES.test(code);
 
 /** An entry has either the code of a problem, in upper case, or the type of the events that it counts. */
+const isProblem = (code: string): boolean => code === code.toUpperCase();
+
 const describeSpan = (
   { code = '', lastMs, message }: Pick<MergedEvent, 'code' | 'lastMs' | 'message'>,
   { nodes }: ClusterReport,
 ): string => {
-  if (code !== code.toUpperCase()) return 'Within';
+  if (!isProblem(code)) return 'Within';
   const problems = nodes.flatMap(({ report }) => report?.problems ?? []);
   return problems.some((each) => each.message === message && each.sinceMs <= lastMs) ? 'Ongoing for' : 'Lasted';
 };
@@ -48,10 +50,10 @@ export const EventList = ({
           </span>
           <span>
             {message}
-            {lastMs - atMs > 3000 && (
+            {(isProblem(code) || lastMs - atMs > 3000) && (
               <small>
                 {' '}
-                {describeSpan({ code, lastMs, message }, report)} {duration(lastMs - atMs)}.
+                {describeSpan({ code, lastMs, message }, report)} {duration(Math.max(1000, lastMs - atMs))}.
               </small>
             )}
           </span>

@@ -37,7 +37,7 @@ export const HealthBanner = ({ model, isShort }: { readonly model: Model; readon
     : { mood: 'warn', headline: 'No current data', service: `The page shows the cluster as of ${time(report.atMs)}.` };
   const problems = groupProblems(report.nodes.map(({ nodeId, report: own }) => [nodeId, own?.problems ?? []]));
   const starting = report.nodes.flatMap(({ nodeId, report: own }) =>
-    own === undefined || own.ready
+    own === undefined || own.reasons.length === 0
       ? []
       : [`${nodeId}: ${isStarting(own) ? 'The node is starting' : own.reasons.join('; ')}`],
   );

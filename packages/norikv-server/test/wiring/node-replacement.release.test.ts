@@ -254,3 +254,18 @@ test('a removed node is told to empty its directory, and then joins without wait
   }
   expect(await cluster.keys('n4')).toEqual(KEYS);
 });
+
+test('the events say that a node was decommissioned and removed', OPTIONS, async () => {
+  await bootstrap();
+  cluster.start('n4');
+  await cluster.until(() => isReady(node('n4')));
+  await cluster.clock.advanceAsync(10_000);
+  await cluster.settle(node('n1').service!.decommission('n4', true));
+  await cluster.until(() => node('n4').failure !== undefined);
+  await cluster.clock.advanceAsync(5_000);
+  const { incidents } = node('n1').watch!.since(0).report.nodes[0]!.report!;
+  expect(incidents.filter(({ code }) => code === 'cluster.changed').map(({ message }) => message)).toEqual([
+    'Node n4 is being decommissioned.',
+    'Node n4 was removed.',
+  ]);
+});

@@ -48,6 +48,7 @@ const HOT_WRITES_PER_SECOND = 1000;
 const FAILURES_PER_SECOND = 10;
 const FAILURES_SHARE = 0.2;
 
+export const START_NODES = 'Start or replace the nodes that are down.';
 const KEEP_OTHERS_UP = 'Do not stop another node meanwhile.';
 const CHECK_CONTACT =
   'Some replicas are on running nodes, but out of contact. Check the peer ports, the firewall and the disks.';
@@ -120,7 +121,7 @@ const underReplicatedGroups: Check = ({
   const whileAllRun = lacksContact
     ? `${CHECK_CONTACT} ${stopAdvice(failureTolerance)}`
     : 'Replicas are being added. If that takes long, check the disk and the network of the newest nodes.';
-  const whileSomeAreDown = `Start or replace the nodes that are down. ${stopAdvice(failureTolerance)}`;
+  const whileSomeAreDown = `${START_NODES} ${stopAdvice(failureTolerance)}`;
   const allRun = nodes.every(({ state }) => state === 'alive');
   return [
     {

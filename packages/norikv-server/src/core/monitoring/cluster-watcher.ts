@@ -16,6 +16,7 @@ import { rolesOf } from './group-summary.js';
 import { combineReports } from './host-report.js';
 import { hostMembers } from './host-status.js';
 import { mergeProblems } from './merge.js';
+import { withoutOutdated } from './outdated-reports.js';
 import { groupsOf, type ObservedGroup } from './replication.js';
 import { reportedRestartObstacles, stopObstacles } from './stop-safety.js';
 
@@ -125,11 +126,7 @@ export class ClusterWatcher implements ClusterWatch {
       );
       return { ...host, ...this.#hostReportOf(members, from, nowMs), stopObstacles: obstacles.get(host.nodeId) };
     });
-    const problems = mergeProblems(new Map(hosts.map((node) => [node.nodeId, node.report?.problems ?? []])));
-    // A node's problems are up to a poll older than the cluster map, so they can outlast the obstacles.
-    const isContradicted =
-      problems.some(({ code }) => code === 'FEW_COPIES') && hosts.every((node) => node.stopObstacles?.length === 0);
-    const nodes = isContradicted ? hosts.map((node) => ({ ...node, stopObstacles: undefined })) : hosts;
+    const nodes = withoutOutdated(hosts);
     const hostAt = cluster.nodes.map((member) => nodes.findIndex((host) => host.nodeId === hostOf(member.nodeId)));
     const groups = observed.map(({ copies: _, ...group }) => ({
       ...group,
@@ -145,7 +142,7 @@ export class ClusterWatcher implements ClusterWatch {
       replicationFactor: cluster.replicationFactor,
       nodes,
       groups,
-      problems,
+      problems: mergeProblems(new Map(nodes.map((node) => [node.nodeId, node.report?.problems ?? []]))),
     };
     return { next: this.#position, report };
   }

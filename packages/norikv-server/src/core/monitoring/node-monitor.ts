@@ -1,5 +1,5 @@
 import type { VizEvent } from 'nori-observe';
-import { hostOf } from '../../domain/cluster/hosts.js';
+import { distinctHosts, hostOf, isMainWorker } from '../../domain/cluster/hosts.js';
 import type { ClusterSnapshot, NodeStatus } from '../../ports/kv.js';
 import type { NodeReport } from '../../ports/monitoring.js';
 import { ConditionEvaluator } from './condition-evaluator.js';
@@ -23,7 +23,12 @@ const hottest = (now: Readonly<Float64Array>, before: Readonly<Float64Array>, se
   return rates.sort(([, a], [, b]) => b - a).slice(0, HOT_SHARDS_MAX);
 };
 
-const settingsOf = ({ replication, leadership }: HealthInput): string[] => [
+const hostsOf = ({ nodes }: HealthInput): string[] => distinctHosts(nodes.map(({ nodeId }) => nodeId));
+
+const settingsOf = ({ nodes, replication, leadership }: HealthInput): string[] => [
+  ...nodes.flatMap(({ nodeId, leaving }) =>
+    leaving && isMainWorker(nodeId) ? `Node ${nodeId} is being decommissioned.` : [],
+  ),
   `The replication factor is now ${replication.factor}.`,
   `The leader zones were set to ${leadership!.zones.join(', ') || 'none'}.`,
 ];
@@ -55,6 +60,9 @@ export class NodeMonitor {
       const before = settingsOf(last);
       for (const setting of settingsOf(input))
         if (!before.includes(setting)) this.#events.recordChange(setting, input.atMs);
+      const members = hostsOf(input);
+      for (const host of hostsOf(last))
+        if (!members.includes(host)) this.#events.recordChange(`Node ${host} was removed.`, input.atMs);
     }
     this.#last = input;
   }

@@ -335,7 +335,11 @@ test.each([
       reachable: () => (third === 'disconnected' ? ['n2'] : ['n2', 'n3']),
       call: async (nodeId) => {
         if (nodeId === 'n3' && third === 'silent') throw new Error('timed out');
-        const fewCopies = { code: 'FEW_COPIES', subject: '', message: 'A group is under-replicated.', advice: '' };
+        const fewCopies = {
+          code: 'FEW_COPIES',
+          message: 'A group is under-replicated.',
+          advice: '',
+        };
         const problems = nodeId === 'n3' && third === 'still reporting few copies' ? [fewCopies] : [];
         return encodeReport({ ...report(nodeId === 'n2' || third !== 'not ready'), problems });
       },

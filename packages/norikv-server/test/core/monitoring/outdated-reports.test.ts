@@ -1,0 +1,20 @@
+import { expect, test } from 'vitest';
+import { START_NODES } from '../../../src/core/monitoring/checks.js';
+import { withoutOutdated } from '../../../src/core/monitoring/outdated-reports.js';
+
+const AWAY = { code: 'NODE_AWAY', message: 'Node n2 is unreachable.', advice: '' };
+const BLAMES_NODES = { code: 'FEW_COPIES', advice: `${START_NODES} Do not stop another.` };
+const WHILE_ALL_RUN = { code: 'FEW_COPIES', advice: 'Check the firewall.' };
+const nodeOf = (nodeId, state, problems = []) => ({ nodeId, state, report: { reasons: ['Why'], problems } });
+
+test('a node is blamed for being down until it is alive and reports', () => {
+  const problems = [AWAY, BLAMES_NODES, WHILE_ALL_RUN];
+  const beside = (other) => withoutOutdated([nodeOf('n1', 'alive', problems), other])[0].report.problems;
+  expect(beside(nodeOf('n2', 'suspect'))).toEqual(problems);
+  expect(beside({ nodeId: 'n2', state: 'alive' })).toEqual(problems);
+  expect(beside(nodeOf('n2', 'alive'))).toEqual([WHILE_ALL_RUN]);
+});
+
+test.each(['left', 'dead'])('the last report of a node whose state is %s says nothing about the present', (state) => {
+  expect(withoutOutdated([nodeOf('n1', state, [WHILE_ALL_RUN])])[0].report).toEqual({ reasons: [], problems: [] });
+});

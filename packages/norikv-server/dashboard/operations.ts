@@ -31,6 +31,7 @@ export const lacksBackup = ({ nodes }: ClusterReport): boolean =>
   nodes.some(({ report }) => report?.backup?.maxAgeMs !== 0);
 
 export const backupAge = (nodes: Nodes): Indicator => {
+  if (nodes.length === 0) return UNKNOWN;
   const missing = nodes.filter(({ report }) => report?.backup === undefined);
   const [latest] = nodes
     .flatMap(({ report }) => (report?.backup?.timeMs === undefined ? [] : report.backup))
@@ -45,6 +46,7 @@ export const backupAge = (nodes: Nodes): Indicator => {
 
 /** The first certificate of these nodes to expire. */
 export const certificateExpiry = (nodes: Nodes, nowMs: number): Indicator => {
+  if (nodes.length === 0) return UNKNOWN;
   const missing = nodes.filter(({ report }) => report === undefined || (report.security && !report.certificateExpiry));
   const [first] = nodes
     .flatMap(({ nodeId, report }) => {

@@ -25,6 +25,7 @@ const Tile = ({ name, value, note, mood }: { readonly name: string } & Indicator
 
 export const Overview = ({ model }: { readonly model: Model }) => {
   const { nodes, atMs } = model.report;
+  const reporting = nodes.filter(({ state, report }) => state === 'alive' && report !== undefined);
   const latest = nodes.flatMap(({ report }) => report?.latest ?? []);
   const sum = (of: (sample: (typeof latest)[number]) => number): number =>
     latest.reduce((all, sample) => all + of(sample), 0);
@@ -34,7 +35,7 @@ export const Overview = ({ model }: { readonly model: Model }) => {
       <dl class="tiles">
         <Tile
           name="Nodes reporting"
-          value={`${nodes.filter(({ state, report }) => state === 'alive' && report !== undefined).length} of ${nodes.length}`}
+          value={nodes.length === 0 ? 'unknown' : `${reporting.length} of ${nodes.length}`}
         />
         <Tile name="Replicas" {...replicas(model.report)} />
         <Tile name="Leader" {...leaders(model.report)} />

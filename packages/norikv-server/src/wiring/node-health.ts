@@ -193,6 +193,10 @@ export class NodeHealth {
     );
   }
 
+  recordSplit(groupCount: number): void {
+    this.#deps.monitor.recordSplit(groupCount, this.#deps.nowMs());
+  }
+
   /** @param sinceMs older samples and events are omitted */
   report(sinceMs: number): NodeReport {
     const { monitor, nowMs, parts, registry, subsystems } = this.#deps;

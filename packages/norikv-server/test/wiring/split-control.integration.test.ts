@@ -74,6 +74,8 @@ describe('norikv split', () => {
     await cluster.untilSplit(2);
     await cluster.clock.advanceAsync(15_000);
     expect(await progress(through)).toMatchObject({ split: { phase: 'done', groups: 2 }, downMembers: [down] });
+    const [{ report }] = cluster.nodes[through].watch.since(0).report.nodes.filter(({ nodeId }) => nodeId === through);
+    expect(report.incidents.map(({ message }) => message)).toContainEqual(expect.stringContaining('split into 2'));
     expect(await request({}, through)).toMatchObject({ phase: 'done' });
     for (const other of [{ groups: 30 }, { cancel: true }]) {
       await expect(request(other, through)).rejects.toThrow('has been split into 2 Raft groups');

@@ -40,7 +40,8 @@ const troubleOf = ({ nodes, groups, problems }: Cluster): string | undefined => 
   if (nodes.some(({ report }) => report?.ready === false)) return 'Not all nodes are ready';
   if (nodes.some(({ report }) => report === undefined)) return 'Waiting for reports';
   if (leaderlessCount(groups) > 0) return 'Electing a leader';
-  return nodes.some(({ leaving }) => leaving) ? PROGRESS.headline : undefined;
+  const isChanging = nodes.some(({ leaving, report }) => leaving || report?.replication?.pendingGroups.length);
+  return isChanging ? PROGRESS.headline : undefined;
 };
 
 const serviceOf = (cluster: Cluster): string => {
@@ -59,6 +60,9 @@ const survivalOf = ({ nodes, problems, replicationFactor }: Cluster): string => 
   const least = Math.min(...running.map(({ report }) => report?.replication?.failureTolerance ?? -1));
   if (running.length === 0 || least < 0) return '';
   const isFull = 2 * least + 1 >= replicationFactor;
+  // A node that has returned counts only a few seconds later. A shortfall that lasts is reported as a problem.
+  if (!isFull && problems.length === 0 && running.length === nodes.length && nodes.length >= replicationFactor)
+    return '';
   const isContradicted =
     least === 0
       ? running.every(({ stopObstacles }) => stopObstacles?.length === 0)

@@ -67,6 +67,11 @@ export class NodeMonitor {
     this.#last = input;
   }
 
+  /** The history of the layout before a split is gone, so the next one begins with the reason. */
+  recordSplit(groupCount: number, atMs: number): void {
+    this.#events.recordChange(`The Raft group was split into ${groupCount}, for which the nodes restarted.`, atMs);
+  }
+
   record(event: VizEvent): void {
     // A decommissioned node just exits, which gossip takes for a crash.
     const isOfFailure = event.type === 'swim.suspect' || event.type === 'swim.confirm';

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { summarize } from '../../../src/core/monitoring/cluster-summary.js';
 
-const READY = { ready: true, uptimeMs: 60_000, replication: { failureTolerance: 1 } };
+const READY = { ready: true, uptimeMs: 60_000, replication: { failureTolerance: 1, pendingGroups: [] } };
 const problem = (code, advice = 'Act.') => ({ code, advice, isCritical: false });
 const textOf = (reports, more = {}) => {
   const nodes = reports.map((report, at) => ({ nodeId: `n${at + 1}`, state: 'alive', report }));
@@ -37,7 +37,7 @@ test.each([
   [1, ['A replica is moving.']],
   [0, []],
 ])('a tolerance of %i is omitted beside the stop obstacles %j', (failureTolerance, stopObstacles) => {
-  const report = { ...READY, replication: { failureTolerance } };
+  const report = { ...READY, replication: { failureTolerance, pendingGroups: [] } };
   const nodes = ['n1', 'n2', 'n3'].map((nodeId) => ({ nodeId, state: 'alive', report, stopObstacles }));
   expect(textOf([], { nodes })).toBe('Healthy: The Raft group is available.');
 });
@@ -48,4 +48,14 @@ test('full redundancy is not promised beside a problem that denies it', () => {
     expect(textOf([READY, READY, READY], { problems })).toBe('Degraded: The Raft group is available.');
     expect(textOf([READY, READY, READY], { problems, replicationFactor: 5 })).toContain('survives 1 node failure');
   }
+});
+
+test('a change of the replicas is progress', () => {
+  const changing = { ...READY, replication: { failureTolerance: 1, pendingGroups: [1] } };
+  expect(textOf([READY, changing, READY])).toMatch(/^Work in progress/);
+});
+
+test('a low tolerance is stated only if something explains it', () => {
+  expect(textOf(Array(5).fill(READY), { replicationFactor: 5 })).toBe('Healthy: The Raft group is available.');
+  expect(textOf(Array(4).fill(READY), { replicationFactor: 5 })).toContain('survives 1 node failure');
 });

@@ -33,7 +33,7 @@ describe.skipIf(isSkipped)('under Wine', () => {
   const project = (): string => join(home, '.wine/drive_c/project');
 
   const isolated = (script: string, cwd: string): Promise<unknown> =>
-    run('unshare', [...NAMESPACES, 'sh', '-ec', ENTER_ROOT, WINE_ROOT, `cd /home/${relative(home, cwd)}; ${script}`], {
+    run('unshare', [...NAMESPACES, 'sh', '-ec', ENTER_ROOT, WINE_ROOT, `cd ~/${relative(home, cwd)}; ${script}`], {
       env: {
         PATH: '/usr/sbin:/usr/bin:/sbin:/bin',
         HOME: home,

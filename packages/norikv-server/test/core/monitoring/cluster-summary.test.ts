@@ -56,6 +56,6 @@ test('a change of the replicas is progress', () => {
 });
 
 test('a low tolerance is stated only if something explains it', () => {
-  expect(textOf(Array(5).fill(READY), { replicationFactor: 5 })).toBe('Healthy: The Raft group is available.');
-  expect(textOf(Array(4).fill(READY), { replicationFactor: 5 })).toContain('survives 1 node failure');
+  expect(textOf(new Array(5).fill(READY), { replicationFactor: 5 })).toBe('Healthy: The Raft group is available.');
+  expect(textOf(new Array(4).fill(READY), { replicationFactor: 5 })).toContain('survives 1 node failure');
 });

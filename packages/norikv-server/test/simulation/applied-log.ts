@@ -1,5 +1,6 @@
 // What the state machines really wrote, entry by entry. It is taken from their calls to the storage, so it depends
 // neither on the effect records nor on the code that derives changes from them.
+
 import { isDeepStrictEqual } from 'node:util';
 import type { Clock } from 'nori-io';
 import {
@@ -10,6 +11,7 @@ import {
 import type { GroupId } from '../../src/domain/cluster/groups.js';
 import { ONLY_GROUP } from '../../src/domain/cluster/split-state.js';
 import type { Command } from '../../src/domain/kv/command.js';
+import type { DecideStep } from '../../src/domain/txn/step.js';
 import { nameOf, type TxnStep } from '../../src/domain/txn/step.js';
 import type { TxnTable } from '../../src/domain/txn/txn-table.js';
 import type { EntryPosition } from '../../src/ports/replicated-log.js';
@@ -80,7 +82,7 @@ export const recordAppliesOf = ({ prototype }: typeof GroupStateMachine): void =
     const { group, index } = entry;
     const observed = { index, format, timeMs: this.timeMs, staged, reported, ...keysOf(commands) };
     const log = recording.inTerm(entry.term);
-    log.addRequests(entry, commands, results);
+    log.addRequests(entry, commands, results, this.txns);
     log.add(group, { ...observed, ...stepsOf(entry, commands, results, this.txns) });
     return results;
   };
@@ -99,6 +101,10 @@ const keysOf = (commands: readonly Command[]): Pick<ObservedEntry, 'named' | 'de
 
 const verdictOf = (result: ApplyResult) =>
   typeof result === 'object' && 'verdict' in result ? result.verdict : undefined;
+
+/** A later attempt of a committed request gets the first one's result. It leaves no record, so its parts abort. */
+const isRepeat = ({ attempt, votes }: DecideStep, { records }: TxnTable): boolean =>
+  votes.some(({ verdict }) => verdict.ok && verdict.writes.length > 0) && !records.has(nameOf(attempt));
 
 const stepsOf = (
   { term, index }: EntryPosition,
@@ -207,10 +213,15 @@ export class AppliedLog {
   }
 
   /** Call it before {@link AppliedLog.add}. */
-  addRequests(entry: EntryPosition, commands: readonly Command[], results: readonly ApplyResult[]): void {
+  addRequests(
+    entry: EntryPosition,
+    commands: readonly Command[],
+    results: readonly ApplyResult[],
+    txns: TxnTable,
+  ): void {
     if (this.#group(entry.group).entries.has(entry.index)) return;
     for (const [at, { step, txn }] of commands.entries()) {
-      if (step?.kind === 'decide' && verdictOf(results[at]!)?.ok) {
+      if (step?.kind === 'decide' && verdictOf(results[at]!)?.ok && !isRepeat(step, txns)) {
         this.#decisions.set(nameOf(step.attempt), entry);
         for (const { index } of step.votes) this.#decidedParts.add(`${nameOf(step.attempt)} ${index}`);
         const writers = step.votes.filter(({ verdict }) => verdict.ok && verdict.writes.length > 0);

@@ -1,6 +1,8 @@
 // Keys with short TTLs, and the checks of their expiry that need no watcher.
+
 import type { Rng } from 'nori-testkit';
 import type { KeyRow } from '../../src/backup/key-row.js';
+import { JUMP_LASTS_MS } from '../../src/core/time/own-clock.js';
 import type { AppliedLog } from './applied-log.js';
 import type { Caller } from './caller.js';
 import type { ObservedEntry, TextChange } from './group-model.js';
@@ -132,7 +134,7 @@ export class Expiries {
     const feed = node.service!.watch({ ...query, expiries: true });
     await feed.next();
     node.setWrongClock(2 * LONG_TTL_MS);
-    for (const untilMs = clock.monotonic() + DRAIN_MS; awaited.size > 0;) {
+    for (const untilMs = clock.monotonic() + JUMP_LASTS_MS + DRAIN_MS; awaited.size > 0;) {
       if (clock.monotonic() > untilMs) throw new Error(`The restored ${[...awaited][0]} has no expiry event`);
       for (const { kind, key } of (await feed.next()).changes.filter(isLong)) {
         if (kind === 'expire' && awaited.delete(textOf(key))) this.#sim.count('expired after a restore');

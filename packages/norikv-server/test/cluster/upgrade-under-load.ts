@@ -83,7 +83,6 @@ export const testUpgrade = (): void =>
     running.catch(() => {});
     try {
       await sleep(1000);
-      await untilLevel(one, 3);
       for (const number of one.numbers) {
         await Promise.race([one.upgrade(number), one.broken, running]);
         // As an operator does: the next node is stopped only when this one is ready, with old leaders or new ones.

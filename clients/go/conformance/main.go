@@ -408,7 +408,9 @@ func perform(ctx context.Context, r request) (response, error) {
 		deleted, err := db.DeletePrefix(ctx, string(r.Prefix), options...)
 		return response{"deleted": deleted}, err
 	case "deleteRange":
-		deleted, err := db.DeleteRange(ctx, r.keyRange())
+		keys := r.keyRange()
+		keys.All = false
+		deleted, err := db.DeleteRange(ctx, keys)
 		return response{"deleted": deleted}, err
 	case "scan":
 		return scanned(db.Scan(ctx, r.keyRange(), r.forScan()...))

@@ -170,6 +170,12 @@ start_problem() (
   echo "${error:-norikv config check failed.}"
 )
 
+# Adds the keys of the file $2 to the file $1. With sudo's PATH, an older Node.js in /usr/bin would run the command.
+add_keys() (
+  use_service_variables
+  norikv key add "$1" --from "$2"
+)
+
 check_program() {
   problem=$(program_problem "$(id -nu norikv 2> /dev/null || echo nobody)")
   [ -z "$problem" ] || refuse "$problem"
@@ -177,7 +183,7 @@ check_program() {
     [ -e $key ] || continue
     if [ -s $conf/$key ] && ! cmp -s $key $conf/$key; then
       install -m 600 $conf/$key "$scratch/$key"
-      norikv key add "$scratch/$key" --from $key > /dev/null ||
+      add_keys "$scratch/$key" $key > /dev/null ||
         refuse "$conf/$key is unusable, or the folder's $key is. Move the former away, and keep it."
     else
       install -m 600 $key "$scratch/$key"
@@ -244,7 +250,7 @@ put "$scratch/node-id" $last/node-id 600
 put history $last/history 600
 for key in data.key backup.key; do
   if [ ! -e $key ] || cmp -s $key $conf/$key; then continue; fi
-  if [ -s $conf/$key ]; then norikv key add $conf/$key --from $key; else put_secret $key $conf/$key 600; fi
+  if [ -s $conf/$key ]; then add_keys $conf/$key $key; else put_secret $key $conf/$key 600; fi
 done
 each_secret put_secret
 each_setting put_setting

@@ -85,6 +85,7 @@ describe.each([
     expect(entries.length).toBe(3);
     expect(await snapshot.page({ prefix: 'large:', cursor, keysOnly: true, as: 'text' })).toEqual({
       entries: [{ key: 'large:3' }],
+      previous: expect.any(String),
     });
     await snapshot[Symbol.asyncDispose]();
     await expect(snapshot.count()).rejects.toThrow(/is closed/);

@@ -144,7 +144,8 @@ describe('three nodes', () => {
       'leader',
       async ({ key }, [leader]) => {
         const pages: unknown[] = [];
-        for (let path: string | undefined = '/kv/?limit=2'; path !== undefined;) {
+        // A snapshot would be lost with the replica.
+        for (let path: string | undefined = '/kv/?limit=2&snapshot=false'; path !== undefined;) {
           const response: Response = await leader!.fetch(path);
           expect(response.status).toBe(200);
           const page = (await response.json()) as { readonly next?: string };

@@ -11,6 +11,15 @@ const QUIET_BYTES = 256 * 1024;
 /** Full collections start early once the process has this share of its memory. */
 const RESIDENT_SHARE = 0.55;
 
+/** 0 while the process is out of open files, because Linux reports the size in one. */
+const residentBytes = (): number => {
+  try {
+    return process.memoryUsage.rss();
+  } catch {
+    return 0;
+  }
+};
+
 /** Frees the buffers on this thread. On a busy machine, V8's own threads are too late to prevent a full collection. */
 const scavengeAndSweep = (): void => {
   setFlagsFromString('--no-concurrent-array-buffer-sweeping');
@@ -34,7 +43,7 @@ export const collectBuffersEarly = (usableBytes: number = Number.POSITIVE_INFINI
     const bytes = getHeapStatistics().external_memory;
     leastBytes.scavenge = Math.min(leastBytes.scavenge, bytes);
     leastBytes.full = Math.min(leastBytes.full, bytes);
-    if (bytes > leastBytes.full + GROWTH_BYTES_MAX.full && process.memoryUsage.rss() > RESIDENT_SHARE * usableBytes) {
+    if (bytes > leastBytes.full + GROWTH_BYTES_MAX.full && residentBytes() > RESIDENT_SHARE * usableBytes) {
       collectIncrementally(collect, { compacts: false });
       leastBytes.full = leastBytes.scavenge = bytes;
     } else if (bytes > leastBytes.scavenge + GROWTH_BYTES_MAX.scavenge) {

@@ -23,7 +23,7 @@ test.skipIf(lacksJq)('a mistaken delete, a filling disk, a stuck lock and a wron
     ${page('> record')}
     sed -i s/payed/paid/ record
     ${page('< record')}
-    ${page('< record')} # exit code 1
+    ${page('< record')} # exit code 8
     norikv put session:1 data
     ${page('norikv usage')}
     ${page('norikv compact')}

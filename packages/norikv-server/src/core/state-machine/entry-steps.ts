@@ -161,6 +161,7 @@ export class EntrySteps {
     for (const [prepared, commits] of this.#resolved) {
       if (!commits) continue;
       const { writes, index: prepareIndex, attempt } = prepared;
+      for (const key of this.#txns.absentKeysOf(prepared)) storage.stageDelete(group, key);
       stageChanges(group, writes, storage);
       const decisionIndex = this.#decisionIndexes?.get(prepared);
       const part = decisionIndex && { group, prepareIndex, home: attempt.home, decisionIndex, isCopy: false };

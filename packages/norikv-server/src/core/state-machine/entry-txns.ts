@@ -1,10 +1,12 @@
 import type { GroupId } from '../../domain/cluster/groups.js';
+import { keyText } from '../../domain/codec/byte-text.js';
 import { type Outcome, txnOutcome } from '../../domain/dedup/outcome.js';
 import { counterText } from '../../domain/kv/counter.js';
 import { readOnlyKeysOf, type Txn, type TxnSuccess, type TxnWrite, txnBytes } from '../../domain/kv/txn.js';
 import type { Version } from '../../domain/kv/version.js';
 import { asNodeError, type NodeError } from '../../domain/node-error.js';
 import { changesOfPart } from '../../domain/txn/parts.js';
+import type { PreparedPart } from '../../domain/txn/txn-table.js';
 import type { Change } from '../../domain/watch/change.js';
 import { keyBytes } from '../../domain/watch/key-ranges.js';
 import type { EntryPosition } from '../../ports/replicated-log.js';
@@ -60,11 +62,25 @@ export class EntryTxns implements TxnState {
   stage({ writes }: Txn, success: TxnSuccess): void {
     for (let i = 0; i < writes.length; i++) {
       const write = writes[i]!;
-      const { version, deleted, value, expiresAtMs } = success.writes[i]!;
+      const { version, value, expiresAtMs } = success.writes[i]!;
       if (write.kind !== 'delete') {
         const bytes = this.#valueOf(write, value);
         this.#storage.stagePut(this.#group, write.key, bytes, version.term, version.index, expiresAtMs);
-      } else if (deleted) this.#storage.stageDelete(this.#group, write.key);
+      } else this.#storage.stageDelete(this.#group, write.key);
+    }
+  }
+
+  /** The absent keys that a part has locked for writing. A part stores only changes, so its writes lack their deletes. */
+  absentKeysOf({ keys, shared, writes }: PreparedPart): Uint8Array[] {
+    if (writes.length + (shared?.size ?? 0) === keys.length) return [];
+    const written = new Set(writes.map(({ key }) => keyText(key)));
+    try {
+      const unwritten = keys.filter((key) => !written.has(key) && !shared?.has(key)).map(keyBytes);
+      // An old entry format also locks a key like that if the part only checks it.
+      return unwritten.filter((key) => this.get(key) === undefined);
+    } catch {
+      // The lookup of expiries reports the damage.
+      return [];
     }
   }
 

@@ -570,10 +570,10 @@ const decide = (
   return { ...done, existed: single ? DID_NOT_EXIST : existed };
 };
 
-/** Stages the writes of a request whose conditions hold. */
+/** Stages the writes of a request whose conditions hold. An absent key gets a tombstone too, for rule 21. */
 const stage = (
   operations: readonly WriteOperation[],
-  { term, index, timeMs, existed }: Outcome,
+  { term, index, timeMs }: Outcome,
   group: GroupId,
   storage: ApplyStorage,
 ): void => {
@@ -581,9 +581,7 @@ const stage = (
     if (operation.kind === 'put') {
       const expiresAtMs = operation.ttlMs > 0 ? timeMs + operation.ttlMs : 0;
       storage.stagePut(group, operation.key, operation.value, term, index, expiresAtMs);
-    } else if (operations.length > 1 || existed[0]) {
-      storage.stageDelete(group, operation.key);
-    }
+    } else storage.stageDelete(group, operation.key);
   }
 };
 

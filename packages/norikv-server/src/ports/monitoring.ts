@@ -19,6 +19,8 @@ export interface Problem {
   readonly message: string;
   /** What the operator should do. Empty for planned work. */
   readonly advice: string;
+  /** The nodes whose absence it reports or blames, if any. */
+  readonly awayNodes?: readonly string[] | undefined;
 }
 
 /** The columns of a history row. Rates are per second, and times are in milliseconds. */
@@ -252,6 +254,8 @@ export interface ClusterFrame {
 }
 
 export interface ClusterWatch {
+  /** Asks the peers for their reports. A call shortly before {@link since} makes that more current. */
+  poll(): void;
   /** @param from `next` of an earlier call, to get only newer samples and events; 0 for the whole last hour */
   since(from: number): { readonly next: number; readonly report: ClusterReport };
 }

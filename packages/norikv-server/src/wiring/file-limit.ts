@@ -46,7 +46,7 @@ export const withinFileLimit = (host: NodeHost, config: NodeConfig): NodeHost =>
         const refused = readGossipRefusals(registry) - gossipRefusals;
         gossipRefusals += refused;
         if (refused > 0) limits.countRefused('gossip', refused);
-        onSample({ ...sample, connections: limits.health() });
+        return onSample({ ...sample, connections: limits.health() });
       }),
   };
 };

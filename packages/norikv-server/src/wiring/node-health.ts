@@ -131,8 +131,8 @@ export class NodeHealth {
     this.#checkBudget = watchBudget({ ...config, memoryBudgetBytes }, machineMemory(), meter, logger);
   }
 
-  /** Runs the health checks, and updates the gauges and the history. */
-  sample(process: ProcessSample): void {
+  /** Runs the health checks, and updates the gauges and the history. Returns whether there is a problem. */
+  sample(process: ProcessSample): boolean {
     const { clock, config, memory, meter, monitor, registry, restartCheck, service, time } = this.#deps;
     const { cluster, opened, router } = this.#deps.parts;
     const atMs = this.#deps.nowMs();
@@ -177,12 +177,13 @@ export class NodeHealth {
     this.#exportHealth(input);
     this.#exportMemory(input);
     monitor.sample(input, readTotals(registry, measures, process, atMs));
-    this.#logProblems();
+    const problems = monitor.problems(clusterMap.nodes);
+    this.#log(problems.filter(({ code }) => LOGGED_PROBLEMS.includes(code)));
+    return problems.length > 0;
   }
 
-  #logProblems(): void {
-    const { logger, monitor } = this.#deps;
-    const problems = monitor.problems.filter(({ code }) => LOGGED_PROBLEMS.includes(code));
+  #log(problems: NodeStatus['problems']): void {
+    const { logger } = this.#deps;
     for (const { code, sinceMs, message, advice } of problems) {
       if (!this.#loggedProblems.includes(`${code} ${sinceMs}`)) logger.warn({ code }, `${message} ${advice}`);
     }
@@ -239,7 +240,7 @@ export class NodeHealth {
       version,
       uptimeMs: Math.floor(clock.monotonic() - this.#startedMs),
       ...this.readiness(),
-      problems: this.join.problem === undefined ? monitor.problems : [this.join.problem],
+      problems: this.join.problem === undefined ? monitor.problems(this.clusterMap().nodes) : [this.join.problem],
       votingShards: opened && cluster && shardBounds(cluster.groupOfShard, (group) => opened.log.health.votesIn(group)),
       unlinkedMembers: cluster?.links?.unlinked,
       clusterId: hexToBytes(cluster?.clusterId ?? ''),

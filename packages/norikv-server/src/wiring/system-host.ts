@@ -16,6 +16,8 @@ import type { NodeHost } from './node-host.js';
 
 /** Sampling more often would account for a tenth of an idle node's CPU time. */
 const SAMPLE_INTERVAL_MS = 2000;
+/** While the node reports a problem, so that its end shows within three seconds, even on another node's dashboard. */
+const PROBLEM_INTERVAL_MS = 1000;
 
 const cpuTimes = (loopBusyMs: number, processMs: number): CpuTimes => {
   const cores = machineCores();
@@ -35,6 +37,7 @@ export const systemHost: NodeHost = {
     const endMetrics = collectProcessMetrics(registry);
     const sampleDisk = diskSpace(registry, dir);
     let dueMs = monotonic();
+    let intervalMs = SAMPLE_INTERVAL_MS;
     let lastBusyMs = 0;
     let timer: ReturnType<typeof setTimeout>;
     const tick = () => {
@@ -43,17 +46,18 @@ export const systemHost: NodeHost = {
       const { user, system } = process.cpuUsage();
       const { active: loopBusyMs } = performance.eventLoopUtilization();
       // Reading the times of all cores is too costly for an idle node.
-      const isBusy = loopBusyMs - lastBusyMs > SAMPLE_INTERVAL_MS / 2;
+      const isBusy = loopBusyMs - lastBusyMs > intervalMs / 2;
       lastBusyMs = loopBusyMs;
-      onSample({
+      const hasProblems = onSample({
         lateMs: Math.max(0, nowMs - dueMs),
         cpuSeconds: (user + system) / 1e6,
         memoryBytes: nodeProcessReaders.memory().rss,
         heapUsedBytes: heapUsedBytes(),
         ...(isBusy && { cpu: cpuTimes(loopBusyMs, (user + system) / 1e3) }),
       });
-      dueMs = nowMs + SAMPLE_INTERVAL_MS;
-      timer = setTimeout(tick, SAMPLE_INTERVAL_MS).unref();
+      intervalMs = hasProblems ? PROBLEM_INTERVAL_MS : SAMPLE_INTERVAL_MS;
+      dueMs = nowMs + intervalMs;
+      timer = setTimeout(tick, intervalMs).unref();
     };
     tick();
     return () => {

@@ -22,6 +22,8 @@ import { BEARER_PROTOCOL_PREFIX, WEBSOCKET_PROTOCOL } from '../requests/bearer-t
 
 const BATCH_INTERVAL_MS = 50;
 const STATUS_INTERVAL_MS = 1_000;
+/** The peers are asked this long before a status is sent, so that it has their responses. */
+const POLL_AHEAD_MS = 250;
 /** Clients send only control frames, which have at most 125 bytes. */
 const PAYLOAD_BYTES_MAX = 1_024;
 const GOING_AWAY = 1001;
@@ -211,7 +213,9 @@ export class EventsSocket {
     this.#sent = next;
     const frames: Record<EventsScope, Frame[]> = { node: [], cluster: [] };
     if (events.length > 0) frames.node.push(new Frame({ type: 'events', dropped, events }));
-    if (nowMs - this.#statusAtMs >= STATUS_INTERVAL_MS) {
+    const dueInMs = this.#statusAtMs + STATUS_INTERVAL_MS - nowMs;
+    if (dueInMs <= POLL_AHEAD_MS && this.#hasClientFor('cluster')) reader.caller.watch.poll();
+    if (dueInMs <= 0) {
       this.#statusAtMs = nowMs;
       if (this.#hasClientFor('node')) frames.node.push(new Frame({ type: 'status', status: reader.status() }));
       if (this.#hasClientFor('cluster')) frames.cluster.push(new Frame(this.#clusterChanges(reader)));

@@ -34,7 +34,7 @@ export const healthReport = (node: KvNode, readiness: Readiness) => {
     ready,
     draining: readiness.draining,
     reasons: ready ? status.reasons : reasons,
-    problems: status.problems.map(({ isCritical, sinceMs, ...problem }) => ({
+    problems: status.problems.map(({ isCritical, sinceMs, awayNodes: _, ...problem }) => ({
       ...problem,
       critical: isCritical,
       since: new Date(sinceMs).toISOString(),

@@ -39,6 +39,7 @@ const DISCONNECTED_MS = 10_000;
 /** A node that was stopped counts as restarting for this long. */
 const RESTART_MS = 60_000;
 const EFFECTS_OF_RESTART: readonly ProblemCode[] = ['NODE_AWAY', 'FEW_COPIES', 'ZONE_AT_RISK', 'LEADER_ZONE_UNMET'];
+const EFFECTS_OF_OUTAGE: readonly ProblemCode[] = ['FEW_COPIES', 'NO_LEADER'];
 const LATE_MS = 100;
 const FREE_SHARE_MIN = 0.1;
 /** A shard is hot if it receives this fraction of the writes and the node's write rate reaches the next limit. */
@@ -48,7 +49,6 @@ const HOT_WRITES_PER_SECOND = 1000;
 const FAILURES_PER_SECOND = 10;
 const FAILURES_SHARE = 0.2;
 
-export const START_NODES = 'Start or replace the nodes that are down.';
 const KEEP_OTHERS_UP = 'Do not stop another node meanwhile.';
 const CHECK_CONTACT =
   'Some replicas are on running nodes, but out of contact. Check the peer ports, the firewall and the disks.';
@@ -65,6 +65,7 @@ const nodesDown: Check = ({ nodes, replaceAfterMs }) =>
     .map(({ nodeId, state }) => ({
       code: 'NODE_AWAY',
       subject: nodeId,
+      awayNodes: [nodeId],
       isCritical: state === 'dead',
       criticalAfterMs: state === 'left' ? replaceAfterMs : SUSPECT_CRITICAL_MS,
       message: state === 'left' ? `Node ${nodeId} was stopped and has not rejoined.` : `Node ${nodeId} is unreachable.`,
@@ -121,7 +122,7 @@ const underReplicatedGroups: Check = ({
   const whileAllRun = lacksContact
     ? `${CHECK_CONTACT} ${stopAdvice(failureTolerance)}`
     : 'Replicas are being added. If that takes long, check the disk and the network of the newest nodes.';
-  const whileSomeAreDown = `${START_NODES} ${stopAdvice(failureTolerance)}`;
+  const whileSomeAreDown = `Start or replace the nodes that are down. ${stopAdvice(failureTolerance)}`;
   const allRun = nodes.every(({ state }) => state === 'alive');
   return [
     {
@@ -437,7 +438,10 @@ const CHECKS: readonly Check[] = [
 export const detectConditions = (now: HealthInput, before: HealthInput): Condition[] => {
   const away = now.nodes.filter(({ state }) => state !== 'alive');
   const isRestart = away.length > 0 && away.every(({ state }) => state === 'left');
-  return CHECKS.flatMap((check) => check(now, before)).map((condition) =>
-    isRestart && EFFECTS_OF_RESTART.includes(condition.code) ? { ...condition, plannedMs: RESTART_MS } : condition,
-  );
+  const awayNodes = hostMembers(now.nodes).flatMap(({ nodeId, state }) => (state === 'alive' ? [] : nodeId));
+  return CHECKS.flatMap((check) => check(now, before)).map((condition) => ({
+    ...(awayNodes.length > 0 && EFFECTS_OF_OUTAGE.includes(condition.code) && { awayNodes }),
+    ...condition,
+    ...(isRestart && EFFECTS_OF_RESTART.includes(condition.code) && { plannedMs: RESTART_MS }),
+  }));
 };

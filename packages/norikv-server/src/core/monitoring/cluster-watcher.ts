@@ -114,10 +114,7 @@ export class ClusterWatcher implements ClusterWatch {
     const nowMs = clock.monotonic();
     const cluster = clusterMap();
     this.#store(nodeId, this.#node.report(this.#newestMs(nodeId)), nowMs);
-    if (nowMs - this.#polledMs >= POLL_INTERVAL_MS) {
-      this.#polledMs = nowMs;
-      this.#poll(cluster);
-    }
+    this.poll();
     const obstacles = this.#stopObstacles(cluster, nowMs);
     const observed = this.groupsOf(cluster);
     const hosts = hostMembers(cluster.nodes).map((host): ClusterNode => {
@@ -187,8 +184,11 @@ export class ClusterWatcher implements ClusterWatch {
     return this.#known.get(nodeId)?.newestMs ?? 0;
   }
 
-  #poll({ nodes }: ClusterSnapshot): void {
-    const { clock, calls, nodeId: own } = this.#node;
+  poll(): void {
+    const { clock, calls, clusterMap, nodeId: own } = this.#node;
+    if (clock.monotonic() - this.#polledMs < POLL_INTERVAL_MS) return;
+    this.#polledMs = clock.monotonic();
+    const { nodes } = clusterMap();
     const peers = calls();
     const reachable = new Set(peers?.reachable());
     for (const nodeId of this.#known.keys())

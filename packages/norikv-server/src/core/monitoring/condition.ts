@@ -72,6 +72,8 @@ export interface Condition {
   readonly criticalAfterMs?: number;
   /** For this long, the condition is the expected effect of planned work, and gets no advice. */
   readonly plannedMs?: number;
+  /** The nodes whose absence it reports or blames. It has ended once they all run, even before the next sample. */
+  readonly awayNodes?: readonly string[];
   readonly message: string;
   /** What the operator should do. Empty for planned work. */
   readonly advice: string;

@@ -9,6 +9,7 @@ const KEPT_MAX = 1000;
 const COUNTED_MS = 10_000;
 /** The same for an event whose message is identical. */
 const REPEATED_MS = 3000;
+const INGEST_MS = 1000;
 
 /** The number of merged events, and their total and maximum duration. */
 interface Tally {
@@ -35,6 +36,8 @@ interface EventRule {
 interface Entry extends Tally {
   readonly kind: string;
   groups?: Set<number>;
+  /** Of a problem: 0 for progress, 1 for a warning, 2 if it is critical. The highest so far. */
+  severity?: number;
   incident: HistoryEntry;
 }
 
@@ -134,11 +137,15 @@ export class EventHistory {
   #kept: Entry[] = [];
   #wasReady = false;
   #lastId = 0;
+  #isIngesting = false;
 
   record(event: VizEvent): void {
     this.#wasReady ||= event.type === 'node.ready';
     // To a starting node, every member is new.
     if (event.type === 'swim.alive' && event.reason === 'joined' && !this.#wasReady) return;
+    if (event.type === 'lsm.stalled') this.#isIngesting = event.reason === 'ingest';
+    // Installing a snapshot always holds the writes for a moment.
+    if (event.type === 'lsm.stall_ended' && this.#isIngesting && event.durationMs < INGEST_MS) return;
     const rule = ruleFor(event);
     if (rule === undefined) return;
     const { atMs, type: code } = event;
@@ -153,7 +160,10 @@ export class EventHistory {
     kept.incident = { ...kept.incident, lastMs: atMs, message: message(kept) };
   }
 
-  /** Records the current problems. A problem's entry is extended for as long as the problem is reported. */
+  /**
+   * Records the current problems. A problem's entry is extended for as long as the problem is reported. It keeps the
+   * first message of its highest severity, because the last one would describe a fault that has nearly ended.
+   */
   recordProblems(problems: readonly Problem[], nowMs: number): void {
     const lasting = new Set<string>();
     for (const problem of problems) {
@@ -164,7 +174,10 @@ export class EventHistory {
       const kept =
         this.#kept.findLast(({ kind }) => kind === id) ??
         this.#add(id, { code, atMs: sinceMs, lastMs: nowMs, isBad: false, message });
-      kept.incident = { ...kept.incident, lastMs: nowMs, isBad: kept.incident.isBad || !isProgress(problem), message };
+      const severity = isProgress(problem) ? 0 : 1 + Number(problem.isCritical);
+      const isWorse = severity > (kept.severity ?? 0) || !kept.incident.isBad;
+      kept.severity = Math.max(severity, kept.severity ?? 0);
+      kept.incident = { ...kept.incident, lastMs: nowMs, ...(isWorse && { isBad: severity > 0, message }) };
       lasting.add(id);
     }
   }

@@ -29,8 +29,9 @@ export const mergeProblems = (found: Iterable<readonly [string, readonly Problem
       const message = withNodeId(problem.message, nodeId);
       const identity = identityOf(problem.code, message);
       const known = merged.get(identity);
-      if (known !== undefined && bySeverity(known, { ...problem, message }) <= 0) continue;
-      merged.set(identity, { ...problem, message, advice: withNodeId(problem.advice, nodeId) });
+      const named = { ...problem, message, advice: withNodeId(problem.advice, nodeId) };
+      const worst = known !== undefined && bySeverity(known, named) <= 0 ? known : named;
+      merged.set(identity, { ...worst, sinceMs: Math.min(problem.sinceMs, known?.sinceMs ?? problem.sinceMs) });
     }
   }
   return [...merged.values()].sort(bySeverity);

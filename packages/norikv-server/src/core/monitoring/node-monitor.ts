@@ -6,6 +6,7 @@ import { ConditionEvaluator } from './condition-evaluator.js';
 import { EventHistory } from './event-history.js';
 import type { HealthInput } from './health-input.js';
 import { hostMembers } from './host-status.js';
+import { stillHolding } from './outdated-reports.js';
 import type { Totals } from './sample-history.js';
 import { SampleHistory } from './sample-history.js';
 
@@ -35,7 +36,7 @@ const settingsOf = ({ nodes, replication, leadership }: HealthInput): string[] =
 
 /**
  * The monitoring state of one node: health problems, an hour of metric samples, and an hour of events. The node feeds
- * it a sample about every two seconds and every event as it occurs. Everything is kept in memory only.
+ * it a sample every one or two seconds and every event as it occurs. Everything is kept in memory only.
  */
 export class NodeMonitor {
   readonly #evaluator = new ConditionEvaluator();
@@ -85,8 +86,10 @@ export class NodeMonitor {
     return Math.max(getP99Ms, putP99Ms, scanP99Ms);
   }
 
-  get problems(): NodeStatus['problems'] {
-    return this.#evaluator.problems;
+  /** @param nodes the current states, which are newer than those of the last sample */
+  problems(nodes: ClusterSnapshot['nodes']): NodeStatus['problems'] {
+    const away = hostMembers(nodes).flatMap(({ nodeId, state }) => (state === 'alive' ? [] : nodeId));
+    return stillHolding(this.#evaluator.problems, away);
   }
 
   /**
@@ -101,10 +104,7 @@ export class NodeMonitor {
       uptimeMs,
       ready,
       reasons,
-      // The problems are those of the last sample, since which the nodes may have returned.
-      problems: others.every(({ state }) => state === 'alive')
-        ? problems.filter(({ code }) => code !== 'NODE_AWAY')
-        : problems,
+      problems,
       storage,
       log,
       sees: Object.fromEntries(others.map((node) => [node.nodeId, node.state])),

@@ -1,24 +1,20 @@
-// A node's problems are from its last sample, and its report is from the last poll. The cluster map is seconds newer.
+// A node's problems are from its last sample, and its report is from the last poll. The cluster map is newer.
 import type { ClusterNode, Problem } from '../../ports/monitoring.js';
-import { START_NODES } from './checks.js';
 
-const runs = ({ state, report }: ClusterNode): boolean => state === 'alive' && report !== undefined;
-
-const blamesRunningNodes = ({ code, message, advice }: Problem, nodes: readonly ClusterNode[]): boolean =>
-  code === 'NODE_AWAY'
-    ? nodes.some((node) => message.startsWith(`Node ${node.nodeId} `) && runs(node))
-    : advice.startsWith(START_NODES) && nodes.every(runs);
+/** Omits the problems that blame the absence of nodes, if none of those is away any more. */
+export const stillHolding = (problems: readonly Problem[], away: readonly string[]): Problem[] =>
+  problems.filter(({ awayNodes }) => awayNodes?.some((nodeId) => away.includes(nodeId)) ?? true);
 
 /** Removes what the states of the nodes contradict, so that the sentences of one page agree. */
 export const withoutOutdated = (nodes: readonly ClusterNode[]): ClusterNode[] => {
+  const away = nodes.flatMap(({ nodeId, state, report }) => (state === 'alive' && report !== undefined ? [] : nodeId));
   const current = nodes.map((node): ClusterNode => {
     const { state, report } = node;
     if (report === undefined) return node;
     if (state === 'left' || state === 'dead') return { ...node, report: { ...report, reasons: [], problems: [] } };
-    const problems = report.problems.filter((problem) => !blamesRunningNodes(problem, nodes));
-    return { ...node, report: { ...report, problems } };
+    return { ...node, report: { ...report, problems: stillHolding(report.problems, away) } };
   });
   const lacksCopies = current.some(({ report }) => report?.problems.some(({ code }) => code === 'FEW_COPIES'));
-  const isAnyNodeSafe = current.every(({ stopObstacles }) => stopObstacles?.length === 0);
-  return lacksCopies && isAnyNodeSafe ? current.map((node) => ({ ...node, stopObstacles: undefined })) : current;
+  const isEachSafeToStop = current.every(({ stopObstacles }) => stopObstacles?.length === 0);
+  return lacksCopies && isEachSafeToStop ? current.map((node) => ({ ...node, stopObstacles: undefined })) : current;
 };

@@ -96,7 +96,7 @@ export const testAccess = (node: KvNode, options: TestAccessOptions = {}) => {
     return mergeActivity(new Map(), durationMs);
   };
   const metricsPage = () => ({ contentType: 'text/plain; version=0.0.4; charset=utf-8', text: 'up 1\n' });
-  const watch = { since: (from: number) => ({ next: from + 1, report: { ...NO_REPORT, epoch: from } }) };
+  const watch = { poll() {}, since: (from: number) => ({ next: from + 1, report: { ...NO_REPORT, epoch: from } }) };
   let rootHash = hashToken(ROOT_TOKEN);
   let onRootChange = () => {};
   const access = new Access({

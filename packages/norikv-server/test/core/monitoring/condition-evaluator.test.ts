@@ -280,3 +280,11 @@ test('a paced or repeated snapshot is reported with its remedy', () => {
     ]);
   }
 });
+
+test('the problems of an outage name its nodes, so that they end with it', () => {
+  const problems = diagnose(20, () => clusterOf(['alive', 'dead', 'alive']));
+  expect(problems.map(({ code, awayNodes }) => [code, awayNodes])).toEqual([
+    ['NODE_AWAY', ['n2']],
+    ['FEW_COPIES', ['n2']],
+  ]);
+});

@@ -113,7 +113,7 @@ test('extends the entry of an ongoing problem and keeps it for an hour', () => {
   events.recordProblems([{ ...problem, message: 'It takes 30 ms.' }], 8000);
   events.recordProblems([{ ...problem, message: 'It takes 50 ms.' }], 20_000);
   events.recordProblems([], 22_000);
-  const told = { id: 8000, code: 'DISK_SLOW', atMs: 5000, lastMs: 20_000, isBad: true, message: 'It takes 50 ms.' };
+  const told = { id: 8000, code: 'DISK_SLOW', atMs: 5000, lastMs: 20_000, isBad: true, message: 'It takes 30 ms.' };
   expect(events.since(0)).toEqual([told]);
   events.record(became(3_600_000, 1));
   expect(events.since(0)).toHaveLength(2);
@@ -163,10 +163,30 @@ test('lists one count of under-replicated groups, although the nodes count at di
   expect(groupProblems(found)).toMatchObject([{ message: '5.', otherMessages: [] }]);
 });
 
-test('a report omits the absence of a node that has returned since the last sample', () => {
-  const status = { nodeId: 'n1', problems: [{ code: 'NODE_AWAY' }, { code: 'DISK_SLOW' }] };
-  const countBeside = (state) => new NodeMonitor().report(status, clusterMapOf('alive', state), 0, 0).problems.length;
-  expect(['left', 'alive'].map(countBeside)).toEqual([2, 1]);
+test('the entry of a problem keeps the first message of its highest severity', () => {
+  const events = new EventHistory();
+  const reports = [
+    ['Planned', '', false],
+    ['24 groups', 'Act', false],
+    ['No leader', 'Act', true],
+    ['1 group', 'Act', false],
+  ];
+  const messages = reports.map(([message, advice, isCritical], at) => {
+    events.recordProblems([{ code: 'X', sinceMs: 1, message, advice, isCritical }], 1000 + at);
+    return events.since(0)[0].message;
+  });
+  expect(messages).toEqual(['Planned', '24 groups', 'No leader', 'No leader']);
+});
+
+test.each([
+  ['ingest', 20, 0],
+  ['ingest', 2000, 1],
+  ['l0', 20, 1],
+])('a stall for %s of %i ms has %i entries', (reason, durationMs, count) => {
+  const events = new EventHistory();
+  events.record({ type: 'lsm.stalled', atMs: 1, reason });
+  events.record({ type: 'lsm.stall_ended', atMs: 2, durationMs });
+  expect(events.since(0)).toHaveLength(count);
 });
 
 const clusterMapOf = (...states: ClusterSnapshot['nodes'][number]['state'][]): ClusterSnapshot => {

@@ -1,9 +1,8 @@
 import { expect, test } from 'vitest';
-import { START_NODES } from '../../../src/core/monitoring/checks.js';
 import { withoutOutdated } from '../../../src/core/monitoring/outdated-reports.js';
 
-const AWAY = { code: 'NODE_AWAY', message: 'Node n2 is unreachable.', advice: '' };
-const BLAMES_NODES = { code: 'FEW_COPIES', advice: `${START_NODES} Do not stop another.` };
+const AWAY = { code: 'NODE_AWAY', awayNodes: ['n2'] };
+const BLAMES_NODES = { code: 'FEW_COPIES', awayNodes: ['n2', 'n3'] };
 const WHILE_ALL_RUN = { code: 'FEW_COPIES', advice: 'Check the firewall.' };
 const nodeOf = (nodeId, state, problems = []) => ({ nodeId, state, report: { reasons: ['Why'], problems } });
 

@@ -1,5 +1,12 @@
 // The public API. Methods validate their arguments and submit operations to the dispatcher.
-import { batchNeedsTxn, Consistency, type KeyHasher, loadKeyHasher, type TxnResultFields } from 'norikv-protocol';
+import {
+  batchNeedsTxn,
+  Consistency,
+  type KeyHasher,
+  loadKeyHasher,
+  type TxnFields,
+  type TxnResultFields,
+} from 'norikv-protocol';
 import { ClusterWatch } from './cluster-watch.js';
 import { BaseClient } from './common/base-client.js';
 import { BATCH, checkCall, DELETE, GET, NO_OPTIONS, PUT, WATCH_CLUSTER } from './common/call-options.js';
@@ -185,6 +192,14 @@ export class NoriClient extends BaseClient implements AsyncDisposable {
    */
   skipToSequence(sequence: number): void {
     this.#dispatcher.identity.skipTo(sequence);
+  }
+
+  /**
+   * Sends a transaction as the protocol has it. `norikv undo` thereby commits several times in one view.
+   * @internal
+   */
+  async sendTxn(fields: TxnFields): Promise<TxnResultFields> {
+    return this.#transactions.run(fields, { timeoutMs: this.#scope.timeoutMs });
   }
 
   /** Returns counters and latencies since `connect`, and the current state of queues and connections. */

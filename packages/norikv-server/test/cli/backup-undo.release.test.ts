@@ -47,6 +47,19 @@ const start = async (options: TestClusterOptions = {}, variables = {}) => {
   };
 };
 
+/** Starts a node, and returns its endpoint. */
+const startOn = async (dataDir: string, more = {}) => {
+  const [rpc, peer, gossip] = (await freePorts(3)).map((port) => `127.0.0.1:${port}`);
+  const flags = {
+    ...{ 'node-id': 'n1', 'data-dir': dataDir, 'rpc-addr': rpc, 'peer-addr': peer, ...more },
+    ...{ 'gossip-addr': gossip, 'http-addr': '127.0.0.1:0', 'ballast-mb': '0', 'drain-timeout-ms': '0' },
+  };
+  const { config } = await loadConfig({ flags, env: {}, readText: async () => '' });
+  const node = await startNode(config, { logger: silentLogger, executor: inlineExecutor(nodeFileSystem) });
+  onTestFinished(() => node.stop('the test is over'));
+  return rpc;
+};
+
 test('history finds a client, whose writes are undone and redone, with encryption and grants', async () => {
   const { db, run, json, fill } = await start(
     { secure: true, replicationGroups: 24 },
@@ -74,7 +87,7 @@ test('history finds a client, whose writes are undone and redone, with encryptio
     /restore\t\$'t:\\x1b\[2J'\n.*leave\tt:1\t.*leave\tt:2\t.*49 +to restore.*only the plan/s,
   );
   await run('user add reader --read t: --save-token reader.token');
-  expect(await run(`${undo} --yes --token-file reader.token`, 1)).toContain("Use an admin's token");
+  expect(await run(`${undo} --yes --token-file reader.token`, 5)).toContain("Use an admin's token");
   expect(await db.count({ prefix: 't:' })).toBe(1);
   expect(await run(`${undo} --yes`)).toContain('OK 49 restored, 0 removed, 2 left');
   expect(await run(`${undo} --yes`)).toContain('OK 0 restored, 0 removed, 2 left');
@@ -116,15 +129,7 @@ test.each([
   await fill(1, 'old');
   await run('backup b');
   await run(`restore b --node-id n1 --data-dir restored${option}`);
-  const [rpc, peer, gossip] = (await freePorts(3)).map((port) => `127.0.0.1:${port}`);
-  const flags = {
-    ...{ 'node-id': 'n1', 'data-dir': join(cwd, 'restored'), 'rpc-addr': rpc, 'peer-addr': peer },
-    ...{ 'gossip-addr': gossip, 'http-addr': '127.0.0.1:0', 'ballast-mb': '0', 'drain-timeout-ms': '0' },
-  };
-  const { config } = await loadConfig({ flags, env: {}, readText: async () => '' });
-  const node = await startNode(config, { logger: silentLogger, executor: inlineExecutor(nodeFileSystem) });
-  onTestFinished(() => node.stop('the test is over'));
-  env.NORIKV_ENDPOINTS = rpc;
+  env.NORIKV_ENDPOINTS = await startOn(join(cwd, 'restored'));
   const undo = 'undo --from b --all --since b1 --until latest';
   expect(await run(undo, 1)).toMatch(new RegExp(`REPOSITORY_FOREIGN: .*${advice}`));
   if (option === '') return;
@@ -196,11 +201,29 @@ test("every repeat fails over a torn transaction, until it goes back, without an
   expect((await json(undo.replace('latest', 'b2'))).at(-1)).toMatchObject({ restored: 0, removed: 0, left: 10_001 });
 });
 
+test('finishing a transaction without some of its keys ends the plan, but not with OK (rule 26)', async () => {
+  const { run, undo, add } = await interrupt();
+  await add(5, ['t:9999']);
+  expect(await run(`${undo} --finish-transactions`, 7)).toMatch(
+    /The plan has ended.*leave\tt:9999\t.*INCOMPLETE \d+ restored/s,
+  );
+  expect(await run('undo --yes --from b --go-back', 1)).toContain('No undo is unfinished');
+});
+
+test('no deleted key is restored while a node may be of 0.7.0 (rule 26)', async () => {
+  const { cwd, env, run } = await start();
+  env.NORIKV_ENDPOINTS = await startOn(join(cwd, 'held'), { 'hold-feature-level': '14' });
+  for (const line of ['put t:0 old', 'put t:1 old', 'backup b', 'delete t:0', 'put t:1 bad', 'backup b'])
+    await run(line);
+  const undo = 'undo --yes --from b --since b1 --until b2 --prefix';
+  expect(await run(`${undo} t:`, 1)).toMatch(/feature level 15.*Nothing was changed/);
+  expect(await run(`${undo} t:1`)).toContain('OK 1 restored');
+});
+
 test('a repeat finishes an encrypted plan after a gap, and no value stays in the destination (rule 26)', async () => {
   const { cwd, run, undo, values } = await interrupt({ NORIKV_BACKUP_ENCRYPTION_KEY_FILE: 'key' });
   await run('backup b --full');
-  // It lists the keys of the request that was in doubt, whose touches the gap would hide.
-  expect(await run(undo)).toMatch(/OK \d+ restored, 0 removed, (0|500) left/);
+  expect(await run(undo)).toMatch(/OK \d+ restored, 0 removed, 0 left/);
   expect(await values()).toEqual(['1', '20']);
   expect(readdirSync(join(cwd, 'b/undo/records'))).toHaveLength(1);
 });
@@ -226,7 +249,8 @@ test.each([
   if (backUp) await run(backUp);
   if (backUp) expect(await run(again.replace('b2', beforeUndo), 7)).toContain('is undone in part');
   expect(await run(again, 7)).toContain('is undone in part');
-  await run(`${again} --finish-transactions`);
+  // Nothing shows that the abandoned undo has written the keys that this one leaves.
+  expect(await run(`${again} --finish-transactions`, 7)).toContain('may be undone in part. The plan has ended');
   expect(await values()).toEqual(['1', '20']);
 });
 

@@ -42,6 +42,8 @@ const FROM_CLUSTER: EventContext = {
   replay: Number.MAX_SAFE_INTEGER,
 };
 
+const UNDECIDED: Origin = { ...NO_CONTEXT, phase: 'after' };
+
 /**
  * The changes of some keys in a cluster's backups, key by key.
  *
@@ -108,9 +110,9 @@ export class History {
     return this.#recorder.txnCount;
   }
 
-  /** See {@link WriteRecorder.setsOutside}. */
-  get setsOutside(): ReadonlySet<number> {
-    return this.#recorder.setsOutside;
+  /** See {@link WriteRecorder.isSetOutside}. */
+  isSetOutside(setId: number): boolean {
+    return this.#recorder.isSetOutside(setId);
   }
 
   /** Whether an undo has sent some of its requests for a set, but not the last. */
@@ -192,7 +194,7 @@ class KeyTimeline {
     else if (kind === 'state')
       this.#addState(event.index === this.#lockIndex ? { ...event, lock: 'yes' } : event, event.replay);
     else if (source === 'cluster' && this.#awaitsResolve) this.#awaitsResolve = false;
-    else if (source !== 'prepared' || origin !== undefined) {
+    else if (source !== 'prepared' || origin !== undefined || this.#deletesAbsentKey(event)) {
       this.#passGaps(event.replay);
       let before = liveAt(this.#state, event.timeMs);
       let after: KeyState | undefined = kind === 'delete' ? undefined : event;
@@ -206,8 +208,15 @@ class KeyTimeline {
       if (wasLock && before?.expiresAtMs) before = { ...before, lock: 'yes' };
       this.#state = after;
       this.#awaitsResolve = source === 'prepared' && before !== after;
-      this.#visit({ key: this.#key, kind, before, after, origin: origin ?? event, isInGap: origin === undefined });
+      const known = origin ?? (source === 'prepared' ? UNDECIDED : undefined);
+      this.#visit({ key: this.#key, kind, before, after, origin: known ?? event, isInGap: known === undefined });
     }
+  }
+
+  /** No watch would report the commit of such a part, so it counts as a later write without its decision. */
+  #deletesAbsentKey({ kind, replay, timeMs }: KeyEvent & EventContext): boolean {
+    this.#passGaps(replay);
+    return kind === 'delete' && liveAt(this.#state, timeMs) === undefined;
   }
 
   end(): void {

@@ -3,15 +3,14 @@ import { crc32c } from 'nori-io';
 import type { GroupId } from '../../domain/cluster/groups.js';
 import { timestampOf } from '../../domain/kv/timed-position.js';
 import { BackupError } from '../backup-error.js';
-import type { ArchivedGroup, BackupDraft, BackupReader, EntryRun } from '../repository/backup.js';
+import type { ArchivedGroup, Backup, BackupDraft, BackupReader, EntryRun } from '../repository/backup.js';
 import { encodeEntries, LogDecoder } from '../repository/log-stream.js';
 import type { ReadSessionOptions } from '../take/read-session.js';
 import { BackupRun } from '../take/take-backup.js';
 import type { Archive } from './archive.js';
-import type { ExternalSort } from './external-sort.js';
 import type { ScratchSpace } from './scratch-space.js';
 
-type OnEntry = (group: GroupId, entry: EntryRun['entries'][number]) => void;
+type OnEntries = (group: GroupId, entries: EntryRun['entries']) => void;
 
 export class LogGapError extends BackupError {
   constructor() {
@@ -20,31 +19,35 @@ export class LogGapError extends BackupError {
 }
 
 /**
- * Takes an incremental backup into a temporary file. It needs an admin.
- * @param onEntry receives each entry that it adds
+ * Reads the entries that follow a backup, and returns that backup as if it had them. It needs an admin.
  * @throws LogGapError, or what {@link BackupRun.copy} throws
  */
+export const readLogsAfter = async (
+  latest: Backup,
+  options: ReadSessionOptions,
+  onEntries: OnEntries,
+): Promise<Backup> => {
+  const groups = new Map(latest.groups);
+  const writer = { latest, changesKey: false, begin: () => draftOf(groups, onEntries), check: async () => true };
+  const run = new BackupRun({ ...options, writer, clusterId: latest.clusterId, isLogOnly: true });
+  const { timeMs, featureLevel } = await run.copy().finally(() => run.close());
+  return { ...latest, timeMs, featureLevel, groups };
+};
+
+/** Takes an incremental backup into a temporary file. @throws what {@link readLogsAfter} throws */
 export const withLogTail = async (
   archive: Archive,
   scratch: ScratchSpace,
-  options: Omit<ReadSessionOptions, 'clock' | 'signal'>,
-  onEntry?: OnEntry,
+  options: ReadSessionOptions,
 ): Promise<Archive> => {
   const base = await archive.read(archive.backups.at(-1)!.id);
   const { backup: latest } = base;
-  const groups = new Map(latest.groups);
   const tail = await scratch.newSort();
-  const writer = { latest, changesKey: false, begin: () => draftOf(groups, tail, onEntry), check: async () => true };
-  const run = new BackupRun({
-    ...options,
-    ...scratch.environment,
-    writer,
-    clusterId: latest.clusterId,
-    isLogOnly: true,
-  });
-  const { timeMs, featureLevel } = await run.copy().finally(() => run.close());
+  const extended = await readLogsAfter(latest, options, (group, entries) =>
+    tail.add(Buffer.from(String(group)), encodeEntries(entries)),
+  );
   const reader: BackupReader = {
-    backup: { ...latest, id: `${latest.id} with the nodes' logs`, timeMs, featureLevel, groups },
+    backup: { ...extended, id: `${latest.id} with the nodes' logs` },
     snapshot: (group) => base.snapshot(group),
     async *entries(wanted): AsyncGenerator<EntryRun, void> {
       yield* base.entries(wanted);
@@ -68,7 +71,7 @@ const refuse = (): never => {
 };
 
 /** A draft that takes only entries. */
-const draftOf = (groups: Map<GroupId, ArchivedGroup>, tail: ExternalSort, onEntry?: OnEntry): BackupDraft => ({
+const draftOf = (groups: Map<GroupId, ArchivedGroup>, onEntries: OnEntries): BackupDraft => ({
   position: (group) => groups.get(group)?.position,
   end: (group) => groups.get(group),
   setTime(group, timeMs) {
@@ -77,19 +80,12 @@ const draftOf = (groups: Map<GroupId, ArchivedGroup>, tail: ExternalSort, onEntr
   },
   async addEntries(group, entries) {
     const end = groups.get(group)!;
-    for (const entry of entries) onEntry?.(group, entry);
-    const bytes = encodeEntries(entries);
-    tail.add(Buffer.from(String(group)), bytes);
+    onEntries(group, entries);
     const { term, index, data } = entries.at(-1)!;
     let { timeMs } = end;
     if (timeMs !== undefined) for (const entry of entries) timeMs = Math.max(timeMs, timestampOf(entry.data));
-    groups.set(group, {
-      ...end,
-      position: { term, index },
-      checksum: crc32c(data),
-      timeMs,
-      logBytes: end.logBytes + bytes.length,
-    });
+    const logBytes = entries.reduce((sum, entry) => sum + entry.data.length, end.logBytes);
+    groups.set(group, { ...end, position: { term, index }, checksum: crc32c(data), timeMs, logBytes });
   },
   restart: refuse,
   omit: refuse,

@@ -8,10 +8,11 @@ import { txnBytes } from '../../domain/kv/txn.js';
 
 /** A request sets back all keys of a set of transactions, or is one of several that do so in order. */
 const POSITIONS = ['whole', 'first', 'middle', 'last'] as const;
-export type Position = (typeof POSITIONS)[number];
+/** `separate`: the request has keys of no transaction, which are unrelated. */
+export type Position = (typeof POSITIONS)[number] | 'separate';
 
 /** `no`: another client's request. `maybe`: the history cannot tell. */
-export const UNDO_KINDS = ['no', 'maybe', ...POSITIONS] as const;
+export const UNDO_KINDS = ['no', 'maybe', 'separate', ...POSITIONS] as const;
 
 export interface UndoMark {
   readonly undo: (typeof UNDO_KINDS)[number];
@@ -24,16 +25,20 @@ export const MAYBE_UNDO: UndoMark = { undo: 'maybe', setId: 0 };
 
 export const SET_ID_LIMIT = 2 ** 28;
 const BLOCK = POSITIONS.length * SET_ID_LIMIT;
+/** `separate` requests take the upper half of the sequences of `whole` ones. */
+const FIRST_SEPARATE = SET_ID_LIMIT / 2;
 const FIRST_SEQUENCE = 7 * 2 ** 50;
 /** Release 0.7.0, which stores no plan, counts its blocks from the first sequence. */
 const FIRST_OF_STORED_PLAN = FIRST_SEQUENCE + 2 ** 49;
 
 /**
- * The sequence of a request. Further `whole` ones may count up from it.
+ * The sequence of a request. Further `whole` or `separate` ones may count up from it.
  * @param block higher than that of the client's previous sequence, and below 2^19
  */
 export const undoSequence = (block: number, position: Position, setId: number): number =>
-  FIRST_OF_STORED_PLAN + block * BLOCK + POSITIONS.indexOf(position) * SET_ID_LIMIT + setId;
+  FIRST_OF_STORED_PLAN +
+  block * BLOCK +
+  (position === 'separate' ? FIRST_SEPARATE : POSITIONS.indexOf(position) * SET_ID_LIMIT + setId);
 
 export const isUndo = ({ undo }: UndoMark): boolean => undo !== 'no' && undo !== 'maybe';
 
@@ -43,7 +48,8 @@ export const markOf = (command: Command): UndoMark => {
   const sequence = command.identity?.sequence ?? 0;
   if (sequence < FIRST_SEQUENCE) return isLikeUnmarkedUndo(command) ? MAYBE_UNDO : NO_UNDO;
   const undo = POSITIONS[Math.floor((sequence % BLOCK) / SET_ID_LIMIT)]!;
-  return { undo, setId: undo === 'whole' ? 0 : sequence % SET_ID_LIMIT };
+  const setId = sequence % SET_ID_LIMIT;
+  return undo === 'whole' ? { undo: setId < FIRST_SEPARATE ? undo : 'separate', setId: 0 } : { undo, setId };
 };
 
 /** Release 0.6.0 marks nothing. It fills all but the last request for a set, and checks each key that it writes. */

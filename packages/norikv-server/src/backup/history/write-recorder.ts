@@ -40,8 +40,6 @@ export class WriteRecorder {
   /** Whether a transaction over several groups, or an undo in several requests, has written a selected key. */
   hasParts = false;
   txnCount = 0;
-  /** The set IDs of the undos that have written other keys than the selected ones. */
-  readonly setsOutside = new Set<number>();
   /** The set IDs whose last request the log has. */
   readonly finishedSets = new Set<number>();
   /** The set IDs of release 0.7.0. */
@@ -50,6 +48,10 @@ export class WriteRecorder {
   readonly likeUndos = new Set<string>();
   readonly #query: HistoryQuery;
   readonly #scratch: ScratchSpace;
+  /** The set IDs of the requests whose own entry has written other keys than the selected ones. */
+  readonly #setsOutside = new Set<number>();
+  /** By set ID: a part of each request that has prepared its writes. */
+  readonly #partsOfSets = new Map<number, string[]>();
   /** These have more detail than the parts' own. */
   readonly #preparedWrites = new WeakMap<PreparedPart, readonly KeyWrite[]>();
 
@@ -65,6 +67,12 @@ export class WriteRecorder {
     if (!this.#selects(key)) return;
     this.events.add(key, this.codec.encode(event, context));
     this.hasParts ||= context.part !== '' || context.setId !== 0;
+  }
+
+  /** Whether an undo's requests for a set have written other keys than the selected ones. Call it after the replay. */
+  isSetOutside(setId: number): boolean {
+    const isPartial = (part: string): boolean => this.decisions.originOf(part)!.isPartial;
+    return this.#setsOutside.has(setId) || (this.#partsOfSets.get(setId) ?? []).some(isPartial);
   }
 
   /** Records the selected keys as the group has them now. */
@@ -140,15 +148,16 @@ export class WriteRecorder {
     if (mark.undo === 'last') this.finishedSets.add(mark.setId);
     if (mark.setId !== 0 && !hasStoredPlan(command)) this.setsWithoutPlan.add(mark.setId);
     if (mark.undo === 'maybe' && clientId !== '') this.likeUndos.add(clientId);
-    if (mark.setId !== 0 && writes.some(({ key }) => !this.#selects(key))) this.setsOutside.add(mark.setId);
+    if (mark.setId !== 0 && writes.some(({ key }) => !this.#selects(key))) this.#setsOutside.add(mark.setId);
     if (record === undefined && !writes.some(({ key }) => this.#selects(key))) return;
-    const isTxn = record !== undefined || writes.length > 1 || mark.setId !== 0;
+    const isTxn = mark.undo !== 'separate' && (record !== undefined || writes.length > 1 || mark.setId !== 0);
     let context = this.#contextOf(pass, machine, clientId, mark, writes, isTxn);
     if (record !== undefined) {
       this.decisions.addCommit(record, context);
       // The home's writes share the origin of the other parts.
       const { group, index } = record.prepares[0]!;
       context = { ...context, part: partName(record.attempt, group, index) };
+      if (mark.setId !== 0) this.#partsOfSets.getOrInsert(mark.setId, []).push(context.part);
     }
     for (const write of writes) this.add(write.key, write, context);
   }

@@ -1,9 +1,9 @@
 import { live } from '../../core/state-machine/txn-evaluation.js';
-import { keyText } from '../../domain/codec/byte-text.js';
 import { ByteWriter } from '../../domain/codec/byte-writer.js';
 import type { Version } from '../../domain/kv/version.js';
-import type { ReportedChange } from '../history/request-writes.js';
-import type { ScratchMap, ScratchSpace } from '../history/scratch-space.js';
+import { NodeError } from '../../domain/node-error.js';
+import type { StoredValue } from '../../ports/stored-value.js';
+import type { ScratchSpace } from '../history/scratch-space.js';
 import { type Position, SET_ID_LIMIT } from '../history/undo-mark.js';
 import type { UndoJournal } from '../repository/undo-journal.js';
 import type { UndoPlan } from './plan.js';
@@ -15,32 +15,40 @@ import { REQUEST_WEIGHT, weightOf } from './txn-sets.js';
 /** About 2,000 keys or 8 MiB. */
 const ROUND_WEIGHT = 4 * REQUEST_WEIGHT;
 const CONCURRENT_REQUESTS = 512;
+/** Well below the lifetime of a transaction's view. */
+const CATCH_UP_EVERY_MS = 3000;
+const ATTEMPTS_MAX = 20;
+/** A rejected request with unrelated keys is divided into this many. */
+const RETRY_PARTS = 8;
 
 export interface ConditionalWrite {
   readonly key: Uint8Array;
   /** Undefined: the key must be absent. */
   readonly ifVersion: Version | undefined;
-  readonly kind: 'put' | 'delete';
-  readonly value?: Uint8Array | undefined;
-  /** 0: never. */
-  readonly expiresAtMs?: number | undefined;
+  /** Undefined: a delete. */
+  readonly target: StoredValue | undefined;
 }
 
-/** One of the requests that undo a set in order. */
-export interface Part {
-  readonly position: Exclude<Position, 'whole'>;
+export interface Mark {
+  readonly position: Position;
+  /** 0 unless the request is one of several for a set. */
   readonly setId: number;
 }
 
 /** The running cluster. */
 export interface UndoTarget {
-  /** The selected keys' changes since the previous call, or since the last backup, up to at least the present. */
-  catchUp(): AsyncIterable<readonly ReportedChange[]>;
+  /** Learns of the changes up to the present. */
+  catchUp(): Promise<void>;
+  /** Whether the key has been written between the plan and the last catch-up. */
+  hasChanged(write: ConditionalWrite): boolean;
   /**
-   * Atomic. Resolves to the new versions, or to the position of a condition that does not hold.
-   * @param part if set, no other write is in flight
+   * Atomic. It is rejected unless the cluster can prove that no key has been written since the last catch-up began.
+   * `mismatch` is the position of a key with another version. All requests in flight must have the same mark.
    */
-  write(writes: readonly ConditionalWrite[], part?: Part): Promise<readonly (Version | undefined)[] | number>;
+  write(
+    writes: readonly ConditionalWrite[],
+    mark: Mark,
+  ): Promise<{ readonly versions?: readonly Version[]; readonly mismatch?: number }>;
 }
 
 export interface RunOptions {
@@ -59,25 +67,20 @@ interface Request {
   readonly steps: Step[];
   /** Whether it is the last for its set. */
   isLast: boolean;
-}
-
-interface Written {
-  readonly step: Step;
-  readonly write: ConditionalWrite;
-  readonly version: Version;
-  /** The last change by another client that preceded it. */
-  overtaken?: ReportedChange;
+  /** The step whose key had another version in the previous attempt. */
+  readonly mismatch?: Step | undefined;
 }
 
 /**
  * Applies a plan in rounds (docs/rules.md, 26).
  *
- * Each write is conditional on the key's version, or on its absence. That cannot detect a touch, or a put and a delete
- * of an absent key, so a watch follows the keys too:
+ * Applications keep writing, and a version shows neither a touch nor the delete of an absent key. So:
  *
- *  1. Record the last round's outcomes in the journal, and the keys of the next round as in doubt.
- *  2. Send that round, one request for each key or set of transactions. Leave the keys that the watch has reported.
- *  3. Catch up with the watch. If such a change slipped in just before a write, apply it again on top of that write.
+ *  1. Catch up with the changes since the plan, and leave their keys.
+ *  2. Record the last round's outcomes in the journal, and the keys of the next round as in doubt.
+ *  3. Send that round, on the condition that nothing has written its keys since step 1. A set of transactions has its
+ *     own request, and other keys share some.
+ *  4. After a rejection, catch up again, and send the keys that are still unchanged.
  *
  * The requests for a large set go one by one, and stop at the first conflict. From the first to the last of them, the
  * set is among the plan's torn ones.
@@ -89,8 +92,6 @@ export class UndoRun {
   hasBegun = false;
   readonly #options: RunOptions;
   readonly #plan: UndoPlan;
-  readonly #changed: ScratchMap<true>;
-  readonly #written = new Map<string, Written>();
   readonly #left: Step[] = [];
   /** The sets that have met a conflict. */
   readonly #stopped = new Set<number>();
@@ -98,12 +99,12 @@ export class UndoRun {
   readonly #progress = new ByteWriter();
   readonly #lookahead: Iterator<Step, undefined>;
   #ahead: Step | undefined;
+  #catchUpDueMs = 0;
 
   constructor(options: RunOptions) {
     this.counts = { ...options.plan.counts, restore: 0, remove: 0, rewrite: 0 };
     this.#options = options;
     this.#plan = options.plan;
-    this.#changed = options.scratch.newMap();
     this.#lookahead = options.plan.steps[Symbol.iterator]();
   }
 
@@ -113,19 +114,20 @@ export class UndoRun {
     let round: Request[] = [];
     let roundWeight = 0;
     let requestWeight = 0;
-    let txn = 0;
+    let txn: number | undefined;
     for (const step of this.#plan.steps) {
       const weight = weightOf(step);
-      if (step.txn === 0 || step.txn !== txn || requestWeight + weight > REQUEST_WEIGHT) {
-        const isNewSet = step.txn === 0 || step.txn !== txn;
+      const isNewSet = step.txn !== txn;
+      if (isNewSet || requestWeight + weight > REQUEST_WEIGHT) {
         if (!isNewSet) round.at(-1)!.isLast = false;
-        if (roundWeight >= ROUND_WEIGHT || (isNewSet && (this.#isInParts(txn) || this.#isInParts(step.txn)))) {
+        const changesMark = isNewSet && (!txn || this.#isInParts(txn) || this.#isInParts(step.txn));
+        if (roundWeight >= ROUND_WEIGHT || changesMark) {
           await this.#send(round);
           round = [];
           roundWeight = 0;
         }
         txn = step.txn;
-        if (isNewSet && this.#isInParts(txn)) this.#checkLargeSet(txn);
+        if (isNewSet && this.#isInParts(txn)) await this.#checkLargeSet(txn);
         round.push({ steps: [], isLast: true });
         requestWeight = 0;
       }
@@ -142,39 +144,65 @@ export class UndoRun {
   }
 
   /** Leaves all of a set if any of its keys has changed, because no single request checks them all. */
-  #checkLargeSet(txn: number): void {
+  async #checkLargeSet(txn: number): Promise<void> {
+    await this.#record();
+    await this.#catchUp();
     this.#ahead ??= this.#lookahead.next().value;
     for (; this.#ahead !== undefined && this.#ahead.txn <= txn; this.#ahead = this.#lookahead.next().value)
-      if (this.#ahead.txn === txn && this.#changed.get(this.#ahead.key)) this.#stopped.add(txn);
+      if (this.#ahead.txn === txn && this.#hasChanged(this.#ahead)) this.#stopped.add(txn);
   }
 
   async #send(round: readonly Request[]): Promise<void> {
     if (round.length === 0) return;
     const isInParts = this.#isInParts(round[0]!.steps[0]!.txn);
-    const errors: unknown[] = [];
-    const fail = (error: unknown): void => void errors.push(error);
     for (const requests of isInParts ? round.map((request) => [request]) : [round]) {
       if (this.#options.scratch.environment.signal?.aborted) await this.#record();
       this.#options.scratch.environment.signal?.throwIfAborted();
       for (const { steps } of requests) this.#note(steps, isInParts ? 'part' : 'key');
       await this.#record();
       this.hasBegun = true;
-      const queue = requests.values();
-      const work = async (): Promise<void> => {
-        for (const request of queue) {
-          if (errors.length === 0) await this.#undo(request).catch(fail);
-          else this.#note(request.steps, 'no');
-        }
-      };
-      await Promise.all(Array.from({ length: Math.min(requests.length, CONCURRENT_REQUESTS) }, work));
-      // Without the catch-up, the outcomes stay in doubt, so that a repeat looks for overtaken changes.
-      await this.#catchUp().catch((error: unknown) => {
-        fail(error);
-        this.#progress.reset();
-      });
+      const errors = await this.#sendUntilDecided(requests);
       await this.#options.onLeft(this.#left.splice(0));
       if (errors.length > 0) await this.#record().finally(() => Promise.reject(errors[0]));
     }
+  }
+
+  /** Resolves to the errors. Only the requests that have failed with one stay in doubt. */
+  async #sendUntilDecided(requests: readonly Request[]): Promise<unknown[]> {
+    const errors: unknown[] = [];
+    const fail = (error: unknown): never[] => {
+      errors.push(error);
+      return [];
+    };
+    for (let attempt = 1, pending = requests; pending.length > 0; attempt++) {
+      if (attempt > ATTEMPTS_MAX)
+        fail(new NodeError('UNAVAILABLE', 'The leaders have not confirmed that keys are unchanged.'));
+      if (errors.length === 0 && (attempt > 1 || this.#nowMs >= this.#catchUpDueMs)) await this.#catchUp().catch(fail);
+      const queue = pending.values();
+      const rejected: Request[] = [];
+      const work = async (): Promise<void> => {
+        for (const request of queue) {
+          if (errors.length === 0) rejected.push(...(await this.#undo(request).catch(fail)));
+          else this.#note(request.steps, 'no');
+        }
+      };
+      await Promise.all(Array.from({ length: Math.min(pending.length, CONCURRENT_REQUESTS) }, work));
+      pending = rejected;
+    }
+    return errors;
+  }
+
+  get #nowMs(): number {
+    return this.#options.scratch.environment.clock.now();
+  }
+
+  #catchUp(): Promise<void> {
+    this.#catchUpDueMs = this.#nowMs + CATCH_UP_EVERY_MS;
+    return this.#options.target.catchUp();
+  }
+
+  #hasChanged(step: Step): boolean {
+    return this.#options.target.hasChanged(writeOf(step, this.#nowMs));
   }
 
   /** Notes keys that have their expected state. */
@@ -188,24 +216,34 @@ export class UndoRun {
     this.#progress.reset();
   }
 
-  async #undo(request: Request): Promise<void> {
-    const { steps } = request;
-    const { clock } = this.#options.scratch.environment;
-    if (this.#stopped.has(steps[0]!.txn) || steps.some(({ key }) => this.#changed.get(key))) return this.#leave(steps);
-    const nowMs = clock.now();
+  /** Resolves to the requests to send after the next catch-up. */
+  async #undo(request: Request): Promise<Request[]> {
+    const { txn } = request.steps[0]!;
+    const changed = new Set(request.steps.filter((step) => step === request.mismatch || this.#hasChanged(step)));
+    const isLeft = (step: Step): boolean =>
+      txn === 0 ? changed.has(step) : changed.size > 0 || this.#stopped.has(txn);
+    const { left = [], steps } = Object.groupBy(request.steps, (step) => (isLeft(step) ? 'left' : 'steps'));
+    if (left.length > 0) this.#leave(left, changed);
+    if (steps === undefined) return [];
+    const nowMs = this.#nowMs;
     const writes = steps.map((step) => writeOf(step, nowMs));
-    const result = await this.#write(request, writes);
-    if (typeof result === 'number') {
-      const hasJustExpired = writes[result]!.ifVersion !== undefined && !live(steps[result]!.expected, clock.now());
-      return hasJustExpired ? this.#undo(request) : this.#leave(steps, steps[result]);
+    const { versions, mismatch = -1 } = await this.#write(request, writes);
+    if (versions === undefined) {
+      const hasJustExpired = writes[mismatch]?.ifVersion && !live(steps[mismatch]!.expected, this.#nowMs);
+      const size = Math.ceil(steps.length / (txn === 0 ? RETRY_PARTS : 1));
+      const parts = Map.groupBy(steps, (_, at) => Math.floor(at / size)).values();
+      return Array.from(parts, (part) => ({
+        ...request,
+        steps: part,
+        mismatch: hasJustExpired ? undefined : steps[mismatch],
+      }));
     }
-    for (const [at, write] of writes.entries()) {
-      const version = result[at];
-      const left = write.kind === 'put' ? version : undefined;
+    for (const [at, { key, target }] of writes.entries()) {
       this.counts[actionAt(steps[at]!, nowMs)]++;
-      writeProgress({ key: write.key, isUndone: !this.#options.isBack, doubt: 'no', version: left }, this.#progress);
-      if (version !== undefined) this.#written.set(keyText(write.key), { step: steps[at]!, write, version });
+      const version = target && versions[at];
+      writeProgress({ key, isUndone: !this.#options.isBack, doubt: 'no', version }, this.#progress);
     }
+    return [];
   }
 
   async #write({ steps, isLast }: Request, writes: readonly ConditionalWrite[]): ReturnType<UndoTarget['write']> {
@@ -214,79 +252,34 @@ export class UndoRun {
     const { txn, key } = steps[0]!;
     const wasTorn = torn.has(txn);
     const isBegun = wasTorn || forced.has(txn);
-    if (!isBegun && isLast) return target.write(writes);
+    if (txn === 0 || (!isBegun && isLast))
+      return target.write(writes, { position: txn ? 'whole' : 'separate', setId: 0 });
     // The marks of a forced set stay unfinished, so that a new plan finds the set torn.
     const position = !isBegun ? 'first' : isLast && !forced.has(txn) ? 'last' : 'middle';
     const setId = 1 + ((header.firstSetId + 2 * txn + Number(isBack)) % (SET_ID_LIMIT - 1));
     // If the request fails, it may have been applied.
     if (!wasTorn) torn.set(txn, key.slice());
     const result = await target.write(writes, { position, setId });
-    if (typeof result === 'number' ? !isBegun : isLast) torn.delete(txn);
+    if (result.versions === undefined ? !isBegun : isLast) torn.delete(txn);
     return result;
   }
 
-  #leave(steps: readonly Step[], rejected?: Step): void {
+  #leave(steps: readonly Step[], changed: ReadonlySet<Step>): void {
     const { txn, key } = steps[0]!;
     if (this.#isInParts(txn)) this.#stopped.add(txn);
     if (this.#plan.forced.has(txn)) this.#plan.torn.set(txn, key.slice());
     this.#note(steps, 'no');
     for (const step of steps) {
-      const action = step === rejected || this.#changed.get(step.key) ? 'changed' : 'transaction';
+      const action = changed.has(step) ? 'changed' : 'transaction';
       if (step.action === 'rewrite' && action === 'transaction') continue;
       this.counts[action]++;
       this.#left.push({ ...step, action });
     }
   }
-
-  async #catchUp(): Promise<void> {
-    const { target, scratch } = this.#options;
-    for await (const changes of target.catchUp()) {
-      for (const change of changes) {
-        const written = this.#written.get(keyText(change.key));
-        if (written === undefined) this.#changed.set(change.key, true);
-        else if (change.version.index < written.version.index) written.overtaken = change;
-      }
-      await scratch.backpressure();
-    }
-    for (const written of this.#written.values()) if (written.overtaken) await this.#repair(written, written.overtaken);
-    this.#written.clear();
-  }
-
-  async #repair({ step, write, version }: Written, { kind, expiresAtMs }: ReportedChange): Promise<void> {
-    const { target } = this.#options;
-    const { key } = write;
-    if (write.kind === 'put') {
-      // If the write found the key absent, the other client's value was deleted or had expired.
-      await target.write([repeatOf(write, version, write.ifVersion && { expiresAtMs })]);
-      if (write.ifVersion !== undefined) return;
-    } else if (kind !== 'touch' || write.ifVersion === undefined) return;
-    else if (step.txn === 0)
-      await target.write([{ key, kind: 'put', ifVersion: undefined, value: step.expected!.value, expiresAtMs }]);
-    // Putting back one removed key would tear its set.
-    const action = write.kind === 'delete' && step.txn !== 0 ? 'overtaken' : 'changed';
-    this.counts[write.kind === 'put' ? 'restore' : 'remove']--;
-    this.counts[action]++;
-    this.#left.push({ ...step, action });
-  }
 }
-
-/** Makes a touch, or else a delete, again on top of the put that has overtaken it. */
-export const repeatOf = (
-  { key, value }: Pick<ConditionalWrite, 'key' | 'value'>,
-  { term, index }: Version,
-  touch: { readonly expiresAtMs?: number | undefined } | undefined,
-): ConditionalWrite => ({
-  key,
-  value,
-  kind: touch ? 'put' : 'delete',
-  ifVersion: { term, index },
-  expiresAtMs: touch?.expiresAtMs,
-});
 
 const writeOf = ({ key, expected, target }: Step, nowMs: number): ConditionalWrite => ({
   key,
   ifVersion: live(expected, nowMs) && { term: expected!.term, index: expected!.index },
-  kind: live(target, nowMs) ? 'put' : 'delete',
-  value: target?.value,
-  expiresAtMs: target?.expiresAtMs,
+  target: live(target, nowMs),
 });

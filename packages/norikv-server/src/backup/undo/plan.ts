@@ -26,7 +26,8 @@ export class UndoPlan {
   readonly forced = new Map<number, Uint8Array>();
   /** The keys to write whose transactions are too large to be undone atomically. */
   nonAtomicKeys = 0;
-  restoresAbsentKeys = false;
+  /** The earliest time at which a key to restore is absent, perhaps by its expiry. */
+  absentFromMs = Number.POSITIVE_INFINITY;
   readonly #scratch: ScratchSpace;
   readonly #ofTxns: StepList;
   readonly #nowMs: number;
@@ -76,8 +77,8 @@ export class UndoPlan {
 
   #addFinal(step: Step): void {
     this.counts[step.action]++;
-    this.restoresAbsentKeys ||=
-      isWrite(step.action) && !!live(step.target, this.#nowMs) && !live(step.expected, this.#nowMs);
+    if (isWrite(step.action) && live(step.target, this.#nowMs) && step.expected?.expiresAtMs !== 0)
+      this.absentFromMs = Math.min(this.absentFromMs, step.expected?.expiresAtMs ?? 0);
     if (isLeft(step.action)) this.left.add(step);
     else if (isWrite(step.action)) this.steps.add(step);
   }

@@ -5,18 +5,14 @@ import type { History, KeyChange } from '../history/history.js';
 import type { ScratchSpace } from '../history/scratch-space.js';
 import { isUndo } from '../history/undo-mark.js';
 import type { UndoJournal } from '../repository/undo-journal.js';
-import { type ConditionalWrite, repeatOf } from './apply.js';
 import { areAlike } from './damage.js';
 import { type ForcedSets, UndoPlan } from './plan.js';
-import type { Progress } from './progress.js';
 import { actionAt, isLeft, type LeftReason, type Step } from './step.js';
 import { type PlanHeader, readPlan, type StoredKey } from './stored-plan.js';
 
 /** What the history shows of a key after the period. */
 interface Sequel {
   last?: KeyChange | undefined;
-  /** The change before the last one. */
-  previous?: KeyChange | undefined;
   /** The last write of an undo, unless a change of unknown origin has followed. */
   undo?: KeyChange | undefined;
   isChangedByOthers?: boolean;
@@ -37,8 +33,6 @@ const isSame = (a: Version | undefined, b: Version | undefined): boolean =>
  */
 export class Remainder {
   readonly plan: UndoPlan;
-  /** Writes that repeat the changes which the plan's own writes have overtaken. */
-  readonly repairs: ConditionalWrite[] = [];
   /** A key of each set that was undone in part before the plan, and is again after going back. */
   readonly tornBefore = new Map<number, Uint8Array>();
   readonly #isBack: boolean;
@@ -132,9 +126,8 @@ export class Remainder {
     const expected = version && state && { ...state, term: version.term, index: version.index };
     const write: Step = { ...step, action: step.action === 'rewrite' ? 'rewrite' : 'restore', expected, target: other };
     const reason = isInDoubt ? 'gap' : this.#reasonToLeave(write, sequel);
-    const overtaken = progress && (isUndone || undo) && this.#checkWritten(write, progress, sequel);
     if (isInDoubt || isUndone === this.#isBack) plan.add({ ...write, action: reason ?? actionAt(write, this.#nowMs) });
-    else plan.add({ ...write, txn: 0, action: overtaken || 'undone' });
+    else plan.add({ ...write, txn: 0, action: 'undone' });
   }
 
   #reasonToLeave({ expected, target }: Step, sequel: Sequel | undefined): LeftReason | undefined {
@@ -151,35 +144,9 @@ export class Remainder {
     if (live(expected, this.#nowMs)) return last !== undefined && current === undefined ? 'changed' : undefined;
     return mayBeUnseen && live(target, this.#nowMs) ? 'gap' : undefined;
   }
-
-  /** Returns a reason to list a key whose last write by the plan may have overtaken a change. It takes that write's inverse. */
-  #checkWritten(
-    { key, expected, target }: Step,
-    { doubt }: Progress,
-    sequel: Sequel | undefined,
-  ): LeftReason | undefined {
-    const { last, previous } = sequel ?? {};
-    if (expected === undefined) {
-      // A removal would have overtaken a touch. No repair puts a removed key back, because that could tear its set.
-      const mayHideTouch = last?.isInGap
-        ? last.before !== undefined
-        : last?.kind === 'delete' && previous?.kind === 'touch';
-      return doubt !== 'no' && target !== undefined && (sequel === undefined || mayHideTouch) ? 'overtaken' : undefined;
-    }
-    if (sequel && (last?.kind !== 'put' || !isSame(last.after, expected))) return undefined;
-    // Only the logs show the delete of an absent key. A run has looked for touches before it records an outcome.
-    if ((last === undefined || isUnknown(last)) && !live(target, this.#nowMs)) return 'overtaken';
-    if (last?.isInGap) return doubt === 'no' ? undefined : 'overtaken';
-    if (previous === undefined || previous.isInGap || isUndo(previous.origin)) return undefined;
-    const isDeleted = previous.kind === 'delete' && !isUnknown(previous);
-    if (isDeleted || previous.kind === 'touch')
-      this.repairs.push(repeatOf({ key: key.slice(), value: expected.value }, expected, previous.after));
-    return isDeleted ? 'changed' : undefined;
-  }
 }
 
 const follow = (sequel: Sequel, change: KeyChange): void => {
-  sequel.previous = sequel.last;
   sequel.last = change;
   if (isUndo(change.origin)) sequel.undo = change;
   else if (!isUnknown(change)) sequel.isChangedByOthers = true;

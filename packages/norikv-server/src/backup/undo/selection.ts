@@ -62,7 +62,7 @@ export class Selection {
     await history.forEachChange((change) => selection.#addChange(change));
     selection.#endKey();
     for (const [id, txn] of selection.#undos) {
-      if (typeof id === 'number' && (!selection.#isWhollySelected.get(id) || history.setsOutside.has(id)))
+      if (typeof id === 'number' && (!selection.#isWhollySelected.get(id) || history.isSetOutside(id)))
         plan.sets.mark(txn, 'outside');
     }
     if (choices.forces !== 'all')

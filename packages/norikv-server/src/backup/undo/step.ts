@@ -7,7 +7,7 @@ import type { StoredValue } from '../../ports/stored-value.js';
 import type { ExternalSort } from '../history/external-sort.js';
 
 /** Why a key is left. `cli/history/undo-report.ts` explains each reason. */
-export const LEFT_REASONS = ['changed', 'outside', 'transaction', 'lock', 'gap', 'overtaken'] as const;
+export const LEFT_REASONS = ['changed', 'outside', 'transaction', 'lock', 'gap'] as const;
 export type LeftReason = (typeof LEFT_REASONS)[number];
 
 /**
@@ -34,14 +34,6 @@ export interface Step {
   readonly expected: StoredValue | undefined;
   readonly target: StoredValue | undefined;
 }
-
-export const leftStep = (key: Uint8Array): Step => ({
-  key,
-  action: 'changed',
-  txn: 0,
-  expected: undefined,
-  target: undefined,
-});
 
 /** What a write does at a time, by which either state may have expired. */
 export const actionAt = ({ action, expected, target }: Step, nowMs: number): Action => {

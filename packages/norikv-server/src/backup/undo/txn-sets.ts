@@ -3,12 +3,12 @@ import type { Step } from './step.js';
 
 /** What one request can carry, in the units of {@link weightOf}. */
 export const REQUEST_WEIGHT = LIMITS.requestBytesMax - 1024;
-/** Each key takes a check and a write. */
+/** Each key takes a range, which has its bytes twice, and a write. */
 const WEIGHT_MIN = Math.floor(REQUEST_WEIGHT / (LIMITS.txnOperationsMax / 2));
 const STEP_OVERHEAD_BYTES = 64;
 
 export const weightOf = ({ key, target }: Step): number =>
-  Math.max(WEIGHT_MIN, STEP_OVERHEAD_BYTES + 2 * key.length + (target?.value.length ?? 0));
+  Math.max(WEIGHT_MIN, STEP_OVERHEAD_BYTES + 3 * key.length + (target?.value.length ?? 0));
 
 const MARKS = {
   /** A transaction wrote outside the selection. */

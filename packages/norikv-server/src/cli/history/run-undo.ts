@@ -153,14 +153,19 @@ class UndoCommand {
     const applied = !isRefused && (flags.yes ?? (hasWork && (await work.cluster.following(askOperator))));
     if (applied) await this.#apply(work, archive);
     const { counts } = work.run ?? plan;
-    const isTorn = plan.torn.size > 0;
+    const torn = new Map([...plan.torn, ...plan.forced]);
+    const isTorn = torn.size > 0;
     if (output === 'json') {
       const clients = Object.fromEntries(selection?.clients ?? []);
-      await writeJson({ applied, since, until, ...countsJson(counts), clients, ...tornJson(plan.torn) });
+      await writeJson({ applied, since, until, ...countsJson(counts), clients, ...tornJson(torn) });
     } else if (applied) await writeOut(`${isTorn ? 'INCOMPLETE' : 'OK'} ${countsText(counts)}\n`);
     else if (hasWork) await writeOut('This is only the plan: nothing was changed. Add --yes to apply it.\n');
     else if (!isTorn) await writeOut('There is nothing to undo.\n');
     if (!isTorn) return undefined;
+    if (plan.torn.size === 0) {
+      const next = applied ? 'The plan has ended.' : 'With --yes, the plan ends like that.';
+      return undoIncomplete(`${describeTorn(torn, 'may be')}${next} Check and correct the keys that are left.`);
+    }
     if (applied && !work.isStored)
       return undoIncomplete(`${describeTorn(plan.torn)}That was so before this undo. To finish, run it again.`);
     const rest = work.isStored ? waysOut(flags) : 'Nothing was changed.';
@@ -238,7 +243,6 @@ class UndoCommand {
     await printSteps(remainder?.plan.left ?? [], output);
     if (!isJson) for (const entry of torn ?? []) await writeOut(`${describeTorn(new Map([entry])).trim()}\n`);
     const abandoned = this.#flags.yes ?? (await confirm('Abandon the unfinished undo?'));
-    for (const repair of (abandoned && remainder?.repairs) || []) await this.#work!.cluster.write([repair]);
     if (abandoned) await this.#context.journal.end();
     if (isJson) await writeJson({ abandoned, ...tornJson(torn) });
     else

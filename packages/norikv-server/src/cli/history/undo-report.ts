@@ -16,7 +16,6 @@ const REASONS: Readonly<Record<LeftReason, readonly [text: string, remedy?: stri
   transaction: ['another key of its transaction has changed or is left', '--partial-transactions undoes it'],
   lock: ['looks like a lock', '--include-locks undoes it'],
   gap: ['a gap, or the lack of the logs, may hide a later write or delete'],
-  overtaken: ['undone already, but a delete or touch just before may be lost'],
 };
 
 type Counts = Readonly<Record<Action, number>>;
@@ -90,14 +89,12 @@ export const keysText = (counts: Counts): string => {
 
 /** @param selection undefined for a stored plan */
 export const planWarnings = (
-  { forced, nonAtomicKeys }: UndoPlan,
+  { nonAtomicKeys }: UndoPlan,
   selection: Selection | undefined,
   chosen: readonly string[] | undefined,
 ): string[] =>
   [
     ...(selection === undefined ? [] : selectionWarnings(selection, chosen)),
-    forced.size > 0 &&
-      'The keys that are left keep their part of a transaction whose other keys are undone. Correct them.',
     nonAtomicKeys > 0 &&
       `The transactions of ${nonAtomicKeys} keys are too large or too connected for one request. Readers can see them undone in part while the command runs.`,
   ].flatMap((warning) => (warning ? `WARNING: ${warning}` : []));

@@ -1,8 +1,6 @@
 import { randomInt } from 'node:crypto';
-import { BackupError } from '../../backup/backup-error.js';
 import type { Archive } from '../../backup/history/archive.js';
 import type { History } from '../../backup/history/history.js';
-import { LogGapError } from '../../backup/history/log-tail.js';
 import { SET_ID_LIMIT } from '../../backup/history/undo-mark.js';
 import type { HistoryQuery } from '../../backup/history/write-recorder.js';
 import type { UndoJournal } from '../../backup/repository/undo-journal.js';
@@ -10,7 +8,7 @@ import { UndoRun } from '../../backup/undo/apply.js';
 import type { ForcedSets, UndoPlan } from '../../backup/undo/plan.js';
 import { Remainder } from '../../backup/undo/remainder.js';
 import { Selection, type UndoChoices } from '../../backup/undo/selection.js';
-import { leftStep, type Step, writeCount } from '../../backup/undo/step.js';
+import { type Step, writeCount } from '../../backup/undo/step.js';
 import { type PlanHeader, storePlan } from '../../backup/undo/stored-plan.js';
 import { type Connection, LiveCluster } from './live-cluster.js';
 
@@ -50,7 +48,9 @@ export class UndoWork {
 
   static async open(setting: UndoSetting): Promise<UndoWork> {
     const cluster = await LiveCluster.attach(setting.archive, setting.prefix, setting);
-    const history = await cluster.following(() => historyOf(setting, cluster.archive));
+    const history = await cluster.following(() =>
+      setting.readHistory({ prefix: setting.prefix, isKey: false, hasValues: true }, cluster.archive),
+    );
     for await (const changes of cluster.watch()) {
       setting.scratch.environment.signal?.throwIfAborted();
       for (const change of changes) history.addLater(change);
@@ -77,7 +77,10 @@ export class UndoWork {
     this.isStored = true;
     this.#header = header;
     this.#isBack = isBack;
-    this.#remainder = await this.cluster.following(() => this.#remainderIn(this.history, forces));
+    const { journal, scratch } = this.#setting;
+    this.#remainder = await this.cluster.following(() =>
+      Remainder.of({ journal, header }, this.history, scratch, { isBack, forces }),
+    );
     this.#adopt(this.#remainder.plan);
   }
 
@@ -108,7 +111,6 @@ export class UndoWork {
     });
     this.run = run;
     try {
-      for (const repair of this.#remainder?.repairs ?? []) await cluster.write([repair]);
       await run.run();
     } catch (error) {
       this.isStored ||= run.hasBegun;
@@ -118,39 +120,15 @@ export class UndoWork {
       throw error;
     }
     this.isStored = true;
-    if (await cluster.mayHaveDeletes()) await this.#deleteAgain(run, onLeft);
     if (plan.torn.size > 0) return;
     await this.#end();
     for (const [txn, key] of this.#remainder?.tornBefore ?? []) plan.torn.set(txn, key);
   }
 
-  /** The delete of an absent key fails no condition, and only the logs show whether one has preceded a restore. */
-  async #deleteAgain({ counts }: UndoRun, onLeft: (steps: readonly Step[]) => Promise<void>): Promise<void> {
-    const { repairs } = await this.#remainderIn(await historyOf(this.#setting, this.cluster.archive), 'none');
-    for (const repair of repairs) {
-      if (typeof (await this.cluster.write([repair])) === 'number' || repair.kind !== 'delete') continue;
-      counts.restore--;
-      counts.changed++;
-      await onLeft([leftStep(repair.key)]);
-    }
-  }
-
-  #remainderIn(history: History, forces: ForcedSets): Promise<Remainder> {
-    const { journal, scratch } = this.#setting;
-    return Remainder.of({ journal, header: this.#header }, history, scratch, { isBack: this.#isBack, forces });
-  }
-
   #adopt(plan: UndoPlan): void {
     this.plan = plan;
-    if (!plan.restoresAbsentKeys) return;
-    if (this.cluster.logsError === undefined) this.cluster.followDeletes();
-    else if (this.cluster.logsError instanceof LogGapError) throw this.cluster.logsError;
-    else {
-      throw new BackupError(
-        'ARCHIVE_GAP',
-        "The plan restores deleted keys, and only the nodes' logs show whether an application has deleted them again. Use an admin's token.",
-      );
-    }
+    const refusal = plan.absentFromMs < Number.POSITIVE_INFINITY ? this.cluster.followDeletes() : undefined;
+    if (refusal !== undefined && plan.absentFromMs <= this.#setting.scratch.environment.clock.now()) throw refusal;
   }
 
   async #end(): Promise<void> {
@@ -158,6 +136,3 @@ export class UndoWork {
     this.isStored = false;
   }
 }
-
-const historyOf = ({ readHistory, prefix }: UndoSetting, archive: Archive): Promise<History> =>
-  readHistory({ prefix, isKey: false, hasValues: true }, archive);

@@ -277,6 +277,19 @@ test('a part that is prepared at the last cut counts exactly if it is decided, a
   expect(await (await read('b2', 'b3')).plan()).toEqual([0]);
 });
 
+test('an undecided delete of an absent key counts as a later write (rule 26)', async () => {
+  const { tags, send, write, backUp, read } = await open(2);
+  const key = `${tags[0]}a`;
+  await write(key, 'old');
+  backUp();
+  await write(key);
+  backUp();
+  const txn = txnOf({ writes: [{ kind: 'delete', key: bytesOf(key) }] });
+  await send({ identity: undefined, txn, step: { kind: 'prepare', attempt: { home: 2, term: 2, counter: 1 } } });
+  backUp();
+  expect(await (await read('b1', 'b2')).plan()).toEqual([`changed ${key}`, 0]);
+});
+
 test('finds the snapshots among many backups without reading them all', async () => {
   const { source, backUp, archive } = await open(2);
   for (let at = 1; at <= 1000; at++) {

@@ -93,9 +93,9 @@ export const planOf = async (name: string, text: string, choices: Choices = {}, 
   /** @param before runs just before each request, and `after` before its result is known */
   const apply = async (before?: (writes: readonly ConditionalWrite[]) => unknown, after?: () => unknown) => {
     const write = work.cluster.write.bind(work.cluster);
-    work.cluster.write = async (writes, part) => {
+    work.cluster.write = async (writes, mark) => {
       await before?.(writes);
-      const result = await write(writes, part);
+      const result = await write(writes, mark);
       await after?.();
       return result;
     };

@@ -124,7 +124,7 @@ describe('a set that is connected through a key which returns to its old value',
       await good.put(`${prefix}b7`, '7');
       expect(await (await planOf('clearing', prefix)).apply()).toMatchObject({ remove: 0, torn: 1 });
       const finished = await (await planOf('clearing', prefix, choices)).apply();
-      expect({ ...finished, left: finished.left.sort() }).toMatchObject({ remove: 499, torn: 0, left });
+      expect({ ...finished, left: finished.left.sort() }).toMatchObject({ remove: 499, isStored: false, left });
       expect((await planOf('clearing', prefix)).plan.torn.size).toBe(1);
     },
   );

@@ -23,70 +23,45 @@ const putAll = (keys: readonly string[], value: string) =>
 const valuesOf = async (name: string) =>
   (await good.page({ prefix: `${name}:`, as: 'text' })).entries.map(({ value }) => value);
 
-test('a redo is known as one after the undo has overtaken a touch (rule 26)', async () => {
-  const keys = ['touch:a', 'touch:b'];
+test('a killed undo has overtaken no delete and no touch, whatever a gap hides afterwards (rule 26)', async () => {
+  const keys = ['killed:deleted', 'killed:touched', 'killed:whole'];
   await putAll(keys, 'old');
-  const incident = await during('touch', () => putAll(keys, 'bad'));
-  let touching: Promise<unknown> | undefined;
-  const touch = () => (touching ??= good.touch('touch:b', { ttlMs: HOUR_MS }).then(() => backUp('touch')));
-  const { to } = await during('touch', () => undo('touch', incident, touch));
-  await undo('touch', { from: to - 1, to });
-  expect(await undo('touch', incident)).toMatchObject({ undone: 0, changed: 1, transaction: 1 });
-  expect(await valuesOf('touch')).toEqual(['bad', 'bad']);
-});
-
-test('a repeat makes the changes again that a killed undo has overtaken (rule 26)', async () => {
-  const keys = ['killed:deleted', 'killed:touched'];
-  await putAll(keys, 'old');
-  const writes = [
-    { type: 'delete', key: keys[0] },
-    { type: 'put', key: keys[1], value: 'bad' },
-  ];
-  const incident = await during('killed', () => bad.txn({ writes }));
-  const interrupt = interruptAfter(1);
-  const race = async () => {
-    await interrupt();
-    await good.put(keys[0], 'good');
-    await good.delete(keys[0]);
-    await good.touch(keys[1], { ttlMs: HOUR_MS });
-  };
-  await expect(undo('killed', incident, race)).rejects.toThrow('lost');
-  expect(await undo('killed', incident)).toMatchObject({ left: [keys[0]] });
+  const incident = await during('killed', () =>
+    Promise.all([bad.delete(keys[0]), ...keys.slice(1).map((key) => bad.put(key, 'bad'))]),
+  );
+  const { apply } = await planOf('killed', 'killed:', incident);
+  const race = () => Promise.all([good.delete(keys[0]), good.touch(keys[1], { ttlMs: HOUR_MS })]);
+  await expect(apply(race, interruptAfter(0))).rejects.toThrow('lost');
+  await backUp('killed', '--full');
+  expect(await undo('killed', incident)).toMatchObject({ restore: 1, left: keys.slice(0, 2) });
   const { entries } = await good.page({ prefix: 'killed:', withExpiry: true, as: 'text' });
-  expect(entries).toMatchObject([{ key: keys[1], value: 'old', expiresAtMs: expect.any(Number) }]);
+  expect(entries).toMatchObject([{ key: keys[1], value: 'bad', expiresAtMs: expect.any(Number) }, { value: 'old' }]);
 });
 
-test.each([
-  ['back', { isBack: true }],
-  ['gap', {}],
-])('no touch that a killed undo has overtaken is lost in silence: %s (rule 26)', async (kind, choices) => {
-  const name = `raced-${kind}`;
-  const key = `${name}:k`;
-  await good.put(key, 'old');
-  const incident = await during(name, () => bad.put(key, 'bad'));
-  const { apply } = await planOf(name, `${name}:`, incident);
-  await expect(apply(() => good.touch(key, { ttlMs: HOUR_MS }), interruptAfter(0))).rejects.toThrow('lost');
-  if (kind === 'gap') await backUp(name, '--full');
-  expect(await undo(name, { ...incident, ...choices })).toMatchObject({ left: [key] });
-  if (kind === 'back')
-    expect((await good.page({ prefix: key, withExpiry: true })).entries[0]).toHaveProperty(
-      'expiresAtMs',
-      expect.any(Number),
-    );
+test('a key that expires after the plan is restored, unless it is deleted then (rule 26)', async () => {
+  const keys = ['expiring:deleted', 'expiring:restored'];
+  await putAll(keys, 'old');
+  const incident = await during('expiring', () =>
+    Promise.all(keys.map((key) => bad.put(key, 'bad', { ttlMs: 15_000 }))),
+  );
+  const { apply } = await planOf('expiring', 'expiring:', incident);
+  await expect.poll(() => valuesOf('expiring'), { timeout: 60_000 }).toEqual([]);
+  await good.delete(keys[0]);
+  expect(await apply()).toMatchObject({ restore: 1, left: [keys[0]] });
 });
 
-test.each([[[]], [['--full']]])(
-  'a touch that a killed removal may have overtaken is listed (%j) (rule 26)',
-  async (options) => {
-    const name = `removed${options.length}`;
-    const key = `${name}:k`;
-    const incident = await during(name, () => bad.put(key, 'bad'));
-    const { apply } = await planOf(name, `${name}:`, incident);
-    await expect(apply(() => good.touch(key, { ttlMs: HOUR_MS }), interruptAfter(0))).rejects.toThrow('lost');
-    await backUp(name, ...options);
-    expect(await undo(name, incident)).toMatchObject({ overtaken: 1, left: [key] });
-  },
-);
+test('keys that only share a request of an undo are no transaction', async () => {
+  const keys = Array.from({ length: 50 }, (_, at) => `separate:${at}`);
+  const incident = await during('separate', () => Promise.all(keys.map((key) => bad.put(key, 'bad'))));
+  let touching: Promise<unknown> | undefined;
+  const first = await during('separate', async () => {
+    const result = await undo('separate', incident, () => (touching ??= good.touch(keys[7], { ttlMs: HOUR_MS })));
+    expect(result).toMatchObject({ remove: 49, left: [keys[7]] });
+  });
+  await good.put(keys[8], 'good');
+  // The period also has the touch.
+  expect(await undo('separate', first)).toMatchObject({ restore: 48 + 1, transaction: 0, left: [keys[8]] });
+});
 
 test('an undo of an abandoned undo reports the set that it must leave (rule 26)', async () => {
   const keys = Array.from({ length: 600 }, (_, at) => `left:${at}`);
@@ -94,14 +69,6 @@ test('an undo of an abandoned undo reports the set that it must leave (rule 26)'
   const abandoned = await during('left', () => undo('left', incident, interruptAfter(1)).catch(() => {}));
   await good.put('left:0', 'good');
   expect(await undo('left', abandoned)).toMatchObject({ restore: 0, torn: 1 });
-});
-
-test('a key that is touched just before its removal comes back with that expiry (rule 26)', async () => {
-  const incident = await during('kept', () => bad.put('kept:k', 'bad'));
-  const touch = ([{ kind }]) => kind === 'delete' && good.touch('kept:k', { ttlMs: HOUR_MS });
-  expect(await undo('kept', incident, touch)).toMatchObject({ remove: 0, left: ['kept:k'] });
-  const { entries } = await good.page({ prefix: 'kept:', withExpiry: true, as: 'text' });
-  expect(entries).toMatchObject([{ value: 'bad', expiresAtMs: expect.any(Number) }]);
 });
 
 test('going back reports a set that was torn before its plan (rule 26)', async () => {

@@ -131,7 +131,7 @@ describe('random histories', () => {
 describe('directed histories', () => {
   const LARGE = ['interrupted:', 'changed:', 'raced:', 'twice:'];
   const LARGE_KEYS = 600;
-  const DELETED = ['waiting:', 'racing:', 'delete:', 'txn:', 'absent:'];
+  const DELETED = ['waiting:', 'racing:', 'delete:', 'txn:', 'parts:', 'absent:'];
 
   beforeAll(async () => {
     for (const key of [...DELETED, 'touched:'].map((prefix) => `${prefix}k`)) await good.put(key, 'old');
@@ -160,17 +160,17 @@ describe('directed histories', () => {
     expect(await apply(() => Promise.reject(new Error('A write was sent')))).toMatchObject({ left: ['waiting:k'] });
   });
 
-  test('a key that is written and deleted just before its restore ends up deleted (rule 26)', async () => {
+  test('a key that is written and deleted just before its restore stays deleted (rule 26)', async () => {
     const { apply } = await planOf('directed', 'racing:');
-    const result = await apply(async ([{ kind }]) => kind === 'put' && putAndDelete('racing:k'));
+    const result = await apply(() => putAndDelete('racing:k'));
     expect(result).toMatchObject({ restore: 0, left: ['racing:k'] });
     expect(await good.get('racing:k')).toBeUndefined();
   });
 
-  test('a key that is touched just before its restore keeps that expiry (rule 26)', async () => {
+  test('a key that is touched just before its restore is left (rule 26)', async () => {
     const { apply } = await planOf('directed', 'touched:');
-    await apply(async ([{ expiresAtMs }]) => !expiresAtMs && good.touch('touched:k', { ttlMs: 5 * HOUR_MS }));
-    expect([...(await stored('touched:')).values()]).toEqual([{ value: 'old', hours: 5 }]);
+    expect(await apply(() => good.touch('touched:k', { ttlMs: 5 * HOUR_MS }))).toMatchObject({ left: ['touched:k'] });
+    expect([...(await stored('touched:')).values()]).toEqual([{ value: 'bad', hours: 5 }]);
   });
 
   test('locks are neither revived nor removed unless they are included (rule 26)', async () => {
@@ -212,11 +212,21 @@ describe('directed histories', () => {
   test.each([
     ['delete:', (key) => good.delete(key)],
     ['txn:', (key) => good.txn({ checks: [{ key, absent: true }], writes: [{ type: 'delete', key }] })],
+    ['parts:', (key) => good.transact(async (tx) => tx.count({ prefix: 'none:' }).then(() => tx.delete(key)))],
   ])('the delete of an absent key just before its restore wins (%s) (rule 26)', async (prefix, remove) => {
     const { apply } = await planOf('directed', prefix);
-    const result = await apply(([{ kind }]) => kind === 'put' && remove(`${prefix}k`));
-    expect(result).toMatchObject({ restore: 0, left: [`${prefix}k`] });
-    expect(await good.get(`${prefix}k`)).toBeUndefined();
+    const isAbsent = async () => expect(await good.get(`${prefix}k`)).toBeUndefined();
+    expect(await apply(() => remove(`${prefix}k`), isAbsent)).toMatchObject({ restore: 0, left: [`${prefix}k`] });
+    await isAbsent();
+  });
+
+  test('a transaction that deletes an absent key in its own range has no conflict (rule 21)', async () => {
+    let runs = 0;
+    await good.transact(async (tx) => {
+      runs++;
+      if ((await tx.count({ prefix: 'own:' })) === 0) tx.delete('own:k');
+    });
+    expect(runs).toBe(1);
   });
 
   test('an absent key that is deleted after the plan is not written at all (rule 26)', async () => {

@@ -34,7 +34,11 @@ export const TRANSACTION_MUTANTS: readonly WorldMutant[] = [
     'checked-key-is-no-conflict',
     'txnRetries',
     'A transaction shares an entry with a write of a key that it checks (rule 7).',
-    patch('core/proposals/entry-packer', '[...checks.map(textOfKey), ...reads.map(keyText)]', 'reads.map(keyText)'),
+    patch(
+      'core/proposals/entry-packer',
+      '[...checks.map(fingerprintOf), ...reads.map(keyFingerprint)]',
+      'reads.map(keyFingerprint)',
+    ),
   ),
   mutant(
     'txn-read-without-a-lease',

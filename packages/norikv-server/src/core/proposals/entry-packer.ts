@@ -1,6 +1,6 @@
 import { LIMITS } from 'norikv-protocol';
 import type { GroupId } from '../../domain/cluster/groups.js';
-import { keyFingerprint, keyText } from '../../domain/codec/byte-text.js';
+import { keyFingerprint } from '../../domain/codec/byte-text.js';
 import { ByteWriter } from '../../domain/codec/byte-writer.js';
 import {
   COPIES_FORMAT,
@@ -16,6 +16,7 @@ import { NodeError } from '../../domain/node-error.js';
 import { readBytesOf } from '../../domain/txn/parts.js';
 import { type AttemptId, type DecideStep, hasCopies, nameOf, takesSharedLocks } from '../../domain/txn/step.js';
 import { partBytes } from '../../domain/txn/txn-table.js';
+import { keyBytes } from '../../domain/watch/key-ranges.js';
 import type { ProposedEntry } from '../../ports/replicated-log.js';
 import type { EntryTimeline } from '../../ports/trace.js';
 import { isInternal, isWithdrawn, isWrite, type Proposal, proposalBytes } from './proposal.js';
@@ -161,13 +162,15 @@ const dropLate = (requests: Proposal[], monotonicMs: number): Proposal[] => {
   });
 };
 
-const NO_KEYS: readonly string[] = [];
+const NO_KEYS: readonly number[] = [];
 
-const textOfKey = ({ key }: { readonly key: Uint8Array }): string => keyText(key);
+const fingerprintOf = ({ key }: { readonly key: Uint8Array }): number => keyFingerprint(key);
+
+const fingerprintOfText = (text: string): number => keyFingerprint(keyBytes(text));
 
 /** The keys that a transaction checks or reads. */
-const observedKeys = ({ checks, reads }: Txn): readonly string[] =>
-  checks.length + reads.length === 0 ? NO_KEYS : [...checks.map(textOfKey), ...reads.map(keyText)];
+const observedKeys = ({ checks, reads }: Txn): readonly number[] =>
+  checks.length + reads.length === 0 ? NO_KEYS : [...checks.map(fingerprintOf), ...reads.map(keyFingerprint)];
 
 /** The most bytes of stored values that applying a transaction holds. Their real size is not known before. */
 const storedBytesMax = (txn: Txn): number =>
@@ -184,8 +187,8 @@ const formatOf = (requests: readonly Proposal[]): EntryFormat => {
   return requests.some(({ step }) => takesSharedLocks(step)) ? SHARED_LOCKS_FORMAT : STEP_FORMAT;
 };
 
-/** Keeps the steps of one attempt in separate entries. It has a character which no `keyText` has. */
-const attemptKey = (attempt: AttemptId): string => `\u0100${nameOf(attempt)}`;
+/** Keeps the steps of one attempt in separate entries. */
+const attemptKey = (attempt: AttemptId): number => fingerprintOfText(nameOf(attempt));
 
 const decisionBytesMax = ({ layout: { checks, reads, writes }, votes }: DecideStep): number =>
   votes.reduce(
@@ -193,18 +196,18 @@ const decisionBytesMax = ({ layout: { checks, reads, writes }, votes }: DecideSt
     DECISION_ITEM_BYTES * (checks.length + reads.length + writes.length),
   );
 
-/** What a proposal takes up in an entry. */
+/** What a proposal takes up in an entry. Keys are fingerprints, whose rare collision only begins another entry. */
 interface Footprint {
   /** The keys that it writes, or whose exclusive locks it takes or ends. */
-  readonly writes: readonly string[];
+  readonly writes: readonly number[];
   /** The keys that it checks or reads, or whose shared locks it ends. */
-  readonly observes: readonly string[];
+  readonly observes: readonly number[];
   /** What it adds to the entry, to the memory of the apply, or to the changes that a watch must send at once. */
   readonly bytes: number;
   readonly operations: number;
 }
 
-const footprint = (writes: readonly string[], observes: readonly string[], bytes: number): Footprint => ({
+const footprint = (writes: readonly number[], observes: readonly number[], bytes: number): Footprint => ({
   writes,
   observes,
   bytes,
@@ -214,11 +217,11 @@ const footprint = (writes: readonly string[], observes: readonly string[], bytes
 const NO_FOOTPRINT = footprint(NO_KEYS, NO_KEYS, 0);
 
 const txnFootprint = (txn: Txn, bytes: number): Footprint =>
-  footprint(txn.writes.map(textOfKey), observedKeys(txn), bytes + storedBytesMax(txn));
+  footprint(txn.writes.map(fingerprintOf), observedKeys(txn), bytes + storedBytesMax(txn));
 
 const footprintOf = (proposal: Proposal): Footprint => {
   const bytes = proposalBytes(proposal);
-  if (isWrite(proposal)) return footprint(proposal.operations.map(textOfKey), NO_KEYS, bytes);
+  if (isWrite(proposal)) return footprint(proposal.operations.map(fingerprintOf), NO_KEYS, bytes);
   switch (proposal.kind) {
     case 'txn':
       return txnFootprint(proposal.txn, bytes);
@@ -226,14 +229,14 @@ const footprintOf = (proposal: Proposal): Footprint => {
       return txnFootprint(proposal.txn, bytes + decisionBytesMax(proposal.step));
     case 'prepare': {
       const { txn, step } = proposal;
-      const exclusive = step.shares ? txn.writes.map(textOfKey) : keysOf(txn);
+      const exclusive = step.shares ? txn.writes.map(fingerprintOf) : keysOf(txn).map(fingerprintOfText);
       const shared = step.shares ? observedKeys(txn) : NO_KEYS;
       return footprint([...exclusive, attemptKey(step.attempt)], shared, bytes + storedBytesMax(txn));
     }
     case 'resolve': {
       const { part, step } = proposal;
-      const unlocked = part?.keys.filter((key) => !part.shared?.has(key)) ?? NO_KEYS;
-      const shared = part?.shared ? [...part.shared.keys()] : NO_KEYS;
+      const unlocked = part?.keys.filter((key) => !part.shared?.has(key)).map(fingerprintOfText) ?? NO_KEYS;
+      const shared = part?.shared ? Array.from(part.shared.keys(), fingerprintOfText) : NO_KEYS;
       return footprint([...unlocked, attemptKey(step.attempt)], shared, part ? partBytes(part) : 0);
     }
     case 'sweep':
@@ -249,41 +252,19 @@ const footprintOf = (proposal: Proposal): Footprint => {
   }
 };
 
-const intersects = (texts: readonly string[], set: ReadonlySet<string> | undefined): boolean => {
-  if (set !== undefined) for (const text of texts) if (set.has(text)) return true;
+const intersects = (keys: readonly number[], set: ReadonlySet<number> | undefined): boolean => {
+  if (set !== undefined) for (const key of keys) if (set.has(key)) return true;
   return false;
-};
-
-/** Beyond these sizes, a set of key texts is cheaper than comparing all pairs of fingerprints. */
-const FINGERPRINTS_MAX = 128;
-const FINGERPRINT_KEY_BYTES_MAX = 256;
-const fingerprints = new Int32Array(FINGERPRINTS_MAX);
-
-/** A test, without allocation, that a few single puts and deletes can share one entry. After false, they still may. */
-const fitOneEntry = (requests: readonly Proposal[]): boolean => {
-  if (requests.length > Math.min(FINGERPRINTS_MAX, ENTRY_OPERATIONS_MAX)) return false;
-  let bytes = 0;
-  for (let i = 0; i < requests.length; i++) {
-    const { operations, marker } = requests[i]!;
-    if (operations.length !== 1 || marker !== undefined) return false;
-    const { key, value } = operations[0]!;
-    if (key.length > FINGERPRINT_KEY_BYTES_MAX) return false;
-    const fingerprint = keyFingerprint(key);
-    for (let j = 0; j < i; j++) if (fingerprints[j] === fingerprint) return false;
-    fingerprints[i] = fingerprint;
-    bytes += key.length + value.length;
-  }
-  return bytes < ENTRY_BYTES_MAX;
 };
 
 const splitIntoEntries = (requests: Proposal[]): Proposal[][] => {
   if (requests.length === 0) return [];
-  if ((requests.length === 1 && requests[0]!.marker === undefined) || fitOneEntry(requests)) return [requests];
+  if (requests.length === 1 && requests[0]!.marker === undefined) return [requests];
   const entries: Proposal[][] = [];
   let entry: Proposal[] = [];
   /** The keys that the entry writes, and those that its transactions check or read. */
-  let written = new Set<string>();
-  let observed: Set<string> | undefined;
+  let written = new Set<number>();
+  let observed: Set<number> | undefined;
   let bytes = 0;
   let operations = 0;
   for (const request of requests) {

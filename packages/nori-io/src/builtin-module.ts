@@ -6,3 +6,6 @@ const loaded: Record<string, unknown> = {};
  */
 export const builtinModule = ((name: string): unknown =>
   (loaded[name] ??= process.getBuiltinModule(name))) as typeof process.getBuiltinModule;
+
+/** An `import` of node:fs would load its streams and watchers too. */
+export const fs: typeof import('node:fs') = /* @__PURE__ */ builtinModule('node:fs');

@@ -1,5 +1,5 @@
-import fs from 'node:fs';
 import path from 'node:path';
+import { fs } from './builtin-module.js';
 import { checkOpening, checkPath } from './file-arguments.js';
 import type { DirectoryLock, File, FileStat, FileSystem, OpenMode } from './file-system.js';
 import { fromNodeError, IoError } from './io-error.js';

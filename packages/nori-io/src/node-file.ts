@@ -1,4 +1,5 @@
-import fs from 'node:fs';
+import type { Stats } from 'node:fs';
+import { fs } from './builtin-module.js';
 import { checkBuffer, checkBuffers, checkOffset } from './file-arguments.js';
 import type { File } from './file-system.js';
 import { fromNodeError, IoError, ioError } from './io-error.js';
@@ -150,7 +151,7 @@ export class NodeFile implements File {
     return this.#statSync().mtimeMs;
   }
 
-  #statSync(): fs.Stats {
+  #statSync(): Stats {
     const fd = this.#open('stat');
     try {
       return fs.fstatSync(fd);

@@ -1,5 +1,4 @@
-import fs from 'node:fs';
-import { builtinModule } from './builtin-module.js';
+import { builtinModule, fs } from './builtin-module.js';
 
 /** `fs.promises.open`, with the methods that the handles of Yarn's Plug'n'Play do not implement. */
 export async function openHandle(path: string, flags: string, mode?: number): Promise<fs.promises.FileHandle> {

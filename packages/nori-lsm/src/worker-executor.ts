@@ -7,7 +7,6 @@
 //
 // This file stays next to lsm-worker.ts, because it locates the worker script by a relative path.
 
-import { existsSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import type { Worker } from 'node:worker_threads';
 import { builtinModule, closeZlibGate, Keyring } from 'nori-io';
@@ -225,7 +224,7 @@ let shared: WorkerExecutor | undefined;
  * @throws LsmError `LSM_INVALID_OPTIONS` if the worker script is missing, so that this fails before the first flush
  */
 export const workerExecutor = (): TaskExecutor =>
-  (shared ??= new WorkerExecutor(workerEntry(besideThis(), existsSync)));
+  (shared ??= new WorkerExecutor(workerEntry(besideThis(), builtinModule('node:fs').existsSync)));
 
 const errorOf = ({
   code,

@@ -3,7 +3,7 @@
 // With hard links, a claim is a link to the temporary record. Without them (exFAT, FAT, many network shares and
 // phones), it is a directory that holds a copy of the record and is renamed into place. That rename fails unless the
 // target is absent or an empty directory, which is what a partly removed claim leaves.
-import fs from 'node:fs';
+import { fs } from '../builtin-module.js';
 import { linkWhileBusy, mayBeBusy, whileBusy } from '../while-busy.js';
 import { type DamagedLock, type FoundLock, readLock } from './lock-record.js';
 

@@ -3,7 +3,7 @@
 // Unlike Linux, macOS also refuses a connection if the backlog is full (`unp_connect` in xnu), as happens when
 // contenders poll a suspended holder. So each contender first appends a byte to the file `SOCKET.probes`. A refusal
 // proves that the holder has ended only while there have been too few probes to fill the backlog.
-import fs from 'node:fs';
+import { fs } from '../builtin-module.js';
 import { removeLeftover } from './claims.js';
 import type { HeldFile, HeldState } from './kernel-lock.js';
 import { listenAt, probeAt } from './lock-socket.js';

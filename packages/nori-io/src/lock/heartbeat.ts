@@ -1,6 +1,7 @@
 // The holder's heartbeat: periodic updates of the lock file's mtime. It serves contenders that can check neither the
 // holder's process nor its socket, because they run on another machine or the file system has no sockets.
-import fs from 'node:fs';
+import type { BigIntStats } from 'node:fs';
+import { fs } from '../builtin-module.js';
 import { clearInterval, now, setInterval } from '../time.js';
 import { whileBusy } from '../while-busy.js';
 
@@ -51,7 +52,7 @@ export async function watchBeats(path: string, beatMs: number, sleep: (ms: numbe
 }
 
 /** Opens the file before `stat`, which makes a network file system bypass its attribute cache. */
-async function statUncached(path: string): Promise<fs.BigIntStats | undefined> {
+async function statUncached(path: string): Promise<BigIntStats | undefined> {
   try {
     const file = await whileBusy(() => fs.promises.open(path, 'r'));
     try {

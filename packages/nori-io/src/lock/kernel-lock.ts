@@ -5,7 +5,7 @@
 // - macOS takes an flock, which belongs to the open file and so also excludes the same process. libuv adds O_CLOEXEC.
 //
 // A probe asks only for shared access. So neither another probe nor a scanner that reads the file looks like a holder.
-import fs from 'node:fs';
+import { fs } from '../builtin-module.js';
 import { removeLeftover } from './claims.js';
 
 /** UV_FS_O_EXLOCK in libuv's include/uv/win.h. Node exports none of these three. */

@@ -1,5 +1,5 @@
 // File systems that only one kernel at a time can mount. On these, a lock from another boot is stale.
-import fs from 'node:fs';
+import { fs } from '../builtin-module.js';
 
 /** `f_type` of statfs(2). */
 const LOCAL_TYPES: ReadonlySet<number> = new Set([

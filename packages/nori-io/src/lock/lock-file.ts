@@ -1,5 +1,5 @@
-import fs from 'node:fs';
 import { basename, dirname } from 'node:path';
+import { fs } from '../builtin-module.js';
 import type { DirectoryLock } from '../file-system.js';
 import { fromNodeError, IoError } from '../io-error.js';
 import { openHandle } from '../open-handle.js';

@@ -1,7 +1,6 @@
 // The names of the files beside a lock. See docs/formats/lock-file.md.
-import fs from 'node:fs';
 import { basename, dirname } from 'node:path';
-import { builtinModule } from '../builtin-module.js';
+import { builtinModule, fs } from '../builtin-module.js';
 import { whileBusy } from '../while-busy.js';
 
 const SIBLING = /^(?:after-)?([0-9a-f]+)(?:-(-?\d+))?(\.tmp|\.tmp\.claim|\.sock|\.sock\.probes|\.held|)$/;

@@ -1,4 +1,4 @@
-import fs from 'node:fs';
+import { fs } from '../builtin-module.js';
 import type { LockHolder } from '../lock-holder.js';
 import { whileBusy } from '../while-busy.js';
 

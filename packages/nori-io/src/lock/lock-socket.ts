@@ -6,9 +6,8 @@
 // silently truncates longer ones, so the directory is addressed through /proc/self/fd.
 //
 // Socket events use `process.nextTick`, which fake timers can stall. This file avoids waiting for them where it can.
-import fs from 'node:fs';
 import { dirname } from 'node:path';
-import { builtinModule } from '../builtin-module.js';
+import { builtinModule, fs } from '../builtin-module.js';
 
 const ADDRESS_BYTES_MAX = 107;
 

@@ -1,7 +1,6 @@
 // Process identity and liveness within one PID namespace. /proc never waits for a disk, so it is read synchronously.
-import fs from 'node:fs';
 import { basename, isAbsolute } from 'node:path';
-import { builtinModule } from '../builtin-module.js';
+import { builtinModule, fs } from '../builtin-module.js';
 
 /** Identifies this process and its kernel. */
 export interface OwnProcess {

@@ -1,5 +1,6 @@
-import fs from 'node:fs';
+import type { BigIntStats } from 'node:fs';
 import { resolve } from 'node:path';
+import { fs } from '../builtin-module.js';
 import type { PathWatch } from '../file-system.js';
 import { IoError } from '../io-error.js';
 import { clearInterval, setInterval } from '../time.js';
@@ -134,7 +135,7 @@ const identityAt = async (path: string): Promise<string | undefined> => {
   }
 };
 
-const identityOf = ({ dev, ino }: fs.BigIntStats): string => `${dev}:${ino}`;
+const identityOf = ({ dev, ino }: BigIntStats): string => `${dev}:${ino}`;
 
 const lostError = (path: string): IoError =>
   new IoError(

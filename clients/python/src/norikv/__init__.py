@@ -43,7 +43,7 @@ from ._types import (
 )
 from ._watch import AsyncWatch, Watch
 
-__version__ = "0.7.0"
+__version__ = "0.8.0"
 
 __all__ = [
     "DELETE",

@@ -136,7 +136,14 @@ export type RaftEvent = EventBase &
         readonly message: string;
       }
     | { readonly type: 'raft.snapshot_sent'; readonly groupId: number; readonly to: string; readonly bytes: number }
-    | { readonly type: 'raft.snapshot_failed'; readonly groupId: number; readonly to: string; readonly message: string }
+    | {
+        readonly type: 'raft.snapshot_failed';
+        readonly groupId: number;
+        readonly to: string;
+        readonly message: string;
+        /** The receiver was not ready for it, which is usual for a new replica. */
+        readonly isRefused?: boolean;
+      }
     | { readonly type: 'raft.snapshot_installed'; readonly groupId: number; readonly index: number }
     /** A log write failed. All replicas on this node have stopped. */
     | { readonly type: 'raft.storage_failed'; readonly message: string }

@@ -14,7 +14,7 @@ const Entry = ({ problem, nowMs }: { readonly problem: ProblemGroup; readonly no
         <details>
           <summary>
             {nodeIds.length > 1
-              ? `The same problem on ${nodeIds.length} nodes: ${nodeIds.join(', ')}`
+              ? `Reported by ${nodeIds.length} nodes: ${nodeIds.join(', ')}`
               : `${otherMessages.length} more`}
           </summary>
           {otherMessages.map((other) => (

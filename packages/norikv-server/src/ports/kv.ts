@@ -122,6 +122,8 @@ export interface ClusterSnapshot {
   readonly replicaCounts: readonly number[];
   /** The replicas of all shards, concatenated, as positions in `stores` plus one. The preferred leader is first. */
   readonly replicas: readonly number[];
+  /** By group ID: the position in `stores`, plus one, of the replica that a move is filling. */
+  readonly newReplicas?: ReadonlyMap<number, number>;
 }
 
 /** What `Admin.Status`, `/health` and the CLI show. */

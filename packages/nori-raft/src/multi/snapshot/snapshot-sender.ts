@@ -234,7 +234,7 @@ export class SnapshotSender {
     const { groupId } = stream.group;
     const to = stream.slot.node;
     if (ok) this.#options.onEvent({ type: 'raft.snapshot_sent', groupId, to, bytes: stream.sent });
-    else this.#options.onEvent({ type: 'raft.snapshot_failed', groupId, to, message });
+    else this.#options.onEvent({ type: 'raft.snapshot_failed', groupId, to, message, isRefused: end === 'refused' });
   }
 
   #close(stream: Stream, end: SnapshotEnd): void {

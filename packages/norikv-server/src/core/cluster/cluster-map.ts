@@ -98,13 +98,18 @@ export class ClusterMapBuilder {
   #shards(
     state: MetaState,
     positions: ReadonlyMap<string, number>,
-  ): Pick<ClusterSnapshot, 'shardLeaders' | 'shardTerms' | 'replicaCounts' | 'replicas'> {
+  ): Pick<ClusterSnapshot, 'shardLeaders' | 'shardTerms' | 'replicaCounts' | 'replicas' | 'newReplicas'> {
     const { directory, placement, leaderOf } = this.#deps;
     const shardLeaders: number[] = [];
     const shardTerms: number[] = [];
     const replicaCounts: number[] = [];
     const replicas: number[] = [];
+    const newReplicas = new Map<number, number>();
     const groups = state.groups.map((group, groupIndex) => {
+      if (group.replicas.length > state.settings!.replicationFactor && !state.topology.lowering.has(groupIndex)) {
+        const youngest = group.replicas.reduce((a, b) => (a.replicaId > b.replicaId ? a : b));
+        newReplicas.set(groupIdAt(groupIndex), positions.get(youngest.nodeId) ?? 0);
+      }
       const known = leaderOf(groupIdAt(groupIndex));
       const leader = known !== undefined && !directory.isGone(known.nodeId) ? known : undefined;
       const nodeId = leader?.nodeId ?? placement.expectedLeaderOf(group);
@@ -121,6 +126,6 @@ export class ClusterMapBuilder {
       replicaCounts.push(own.length);
       replicas.push(...own);
     }
-    return { shardLeaders, shardTerms, replicaCounts, replicas };
+    return { shardLeaders, shardTerms, replicaCounts, replicas, newReplicas };
   }
 }

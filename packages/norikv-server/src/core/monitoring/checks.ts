@@ -113,24 +113,26 @@ const noLeader: Check = ({ replication: { unavailable, lacksContact } }) => {
   ];
 };
 
-const underReplicatedGroups: Check = ({
-  nodes,
-  replication: { underReplicated, wanted, lacksContact },
-  failureTolerance = 0,
-}) => {
+const isAllAlive = ({ nodes }: HealthInput): boolean => nodes.every(({ state }) => state === 'alive');
+
+const underReplicatedGroups: Check = (now, before) => {
+  const { underReplicated, wanted, lacksContact } = now.replication;
+  const { failureTolerance = 0 } = now;
   if (underReplicated.length === 0) return NONE;
+  const allRun = isAllAlive(now);
+  // What the peers have reported about a node's links outlasts its restart by some seconds.
+  const hasLasted = now.monotonicMs - before.monotonicMs >= DISCONNECTED_MS && before.replication.lacksContact;
+  if (allRun && lacksContact && !(hasLasted && isAllAlive(before))) return NONE;
   const whileAllRun = lacksContact
     ? `${CHECK_CONTACT} ${stopAdvice(failureTolerance)}`
     : 'Replicas are being added. If that takes long, check the disk and the network of the newest nodes.';
   const whileSomeAreDown = `Start or replace the nodes that are down. ${stopAdvice(failureTolerance)}`;
-  const allRun = nodes.every(({ state }) => state === 'alive');
   return [
     {
       code: 'FEW_COPIES',
-      // A node that has just returned is not in contact yet, which is no continuation of its outage.
       subject: allRun ? 'running' : '',
       isCritical: false,
-      ...(allRun && { plannedMs: lacksContact ? DISCONNECTED_MS : RESTART_MS }),
+      ...(allRun && !lacksContact && { plannedMs: RESTART_MS }),
       message:
         `${count(underReplicated.length, 'Raft group is', 'Raft groups are')} under-replicated, ` +
         `with fewer than ${wanted} live replicas.`,
@@ -190,12 +192,14 @@ const copiesTroubled: Check = (now) =>
         (overruns > 0 ? ' Otherwise reduce the writes, or lower pacing-floor-percent on all nodes.' : ''),
     }));
 
-const writesRefused: Check = ({ refusals, isFenced, replacedBy = [], nodes }) =>
+const writesRefused: Check = ({ refusals, isFenced, replacedBy = [], nodes, split }) =>
   // A replaced node reports CLUSTER_REPLACED instead.
   (replacedBy.length > 0 ? [] : refusals).map((reason) => ({
     code: 'WRITES_REFUSED',
     subject: '',
-    isCritical: true,
+    ...(split?.status.phase === 'restarting'
+      ? { isCritical: false, plannedMs: RESTART_MS, criticalAfterMs: RESTART_MS }
+      : { isCritical: true }),
     message: `This node is not ready: ${asSentence(reason)}`,
     advice: isFenced
       ? 'Finish the recovery: when norikv recover has stored its backup, stop this cluster and run norikv restore.'

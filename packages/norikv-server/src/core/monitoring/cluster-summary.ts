@@ -33,14 +33,18 @@ export const summarize = (cluster: Cluster): ClusterSummary => {
 
 /** A problem is reported only after a few seconds, so the states of the nodes and groups count too. */
 const troubleOf = ({ nodes, groups, problems }: Cluster): string | undefined => {
-  if (problems.length > 0) return problems.every(isProgress) ? PROGRESS.headline : 'Degraded';
+  // A cluster that could use a split, as after it has got a fourth node, works as well as before.
+  const troubles = problems.filter(({ code }) => code !== 'SPLIT_ADVISED');
+  if (troubles.length > 0) return troubles.every(isProgress) ? PROGRESS.headline : 'Degraded';
   const [silent, ...more] = nodes.filter(({ state }) => state !== 'alive');
   if (more.length > 0) return `${1 + more.length} nodes do not respond`;
   if (silent !== undefined) return `Node ${silent.nodeId} is ${silent.state === 'left' ? 'stopped' : 'unreachable'}`;
   if (nodes.some(({ report }) => report?.ready === false)) return 'Not all nodes are ready';
   if (nodes.some(({ report }) => report === undefined)) return 'Waiting for reports';
   if (leaderlessCount(groups) > 0) return 'Electing a leader';
-  const isChanging = nodes.some(({ leaving, report }) => leaving || report?.replication?.pendingGroups.length);
+  const isChanging = nodes.some(
+    ({ leaving, report }) => leaving || report?.replication?.pendingGroups.length || report?.split?.phase === 'copying',
+  );
   return isChanging ? PROGRESS.headline : undefined;
 };
 

@@ -125,7 +125,7 @@ export class ClusterWatcher implements ClusterWatch {
     });
     const nodes = withoutOutdated(hosts);
     const hostAt = cluster.nodes.map((member) => nodes.findIndex((host) => host.nodeId === hostOf(member.nodeId)));
-    const groups = observed.map(({ copies: _, ...group }) => ({
+    const groups = observed.map(({ copies: _, filling: _filling, ...group }) => ({
       ...group,
       leader: hostAt[group.leader] ?? -1,
       // A node counts once while a replica moves between its workers.

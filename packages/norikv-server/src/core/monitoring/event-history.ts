@@ -94,6 +94,8 @@ const ruleFor = (event: VizEvent): EventRule | undefined => {
     case 'raft.snapshot_installed':
       return ofGroup('Installed a snapshot of', event.groupId);
     case 'raft.snapshot_failed':
+      if (event.isRefused)
+        return once('neutral', `Node ${event.to} was not ready for a snapshot, which is sent again.`);
       return once('bad', `Sending a snapshot to ${event.to} failed: ${event.message}`);
     case 'raft.group_failed':
     case 'raft.storage_failed':

@@ -65,14 +65,14 @@ export const failureTolerance = (facts: ToleranceFacts): number => {
   return Number.isFinite(least) ? Math.max(-1, least) : -1;
 };
 
-/** The groups with a local replica in which not all planned replicas vote yet, or others still do. */
+/** The groups with a local replica that have too many, or in which not all planned replicas vote yet, or others still do. */
 export const pendingGroups = (facts: ToleranceFacts): GroupId[] =>
   [...facts.state.groupIds()].filter((group) => {
     const { replicas, initialReplicas } = facts.state.descriptorOf(group)!;
     if (!replicas.some(({ nodeId }) => nodeId === facts.nodeId)) return false;
     const { voters = initialReplicas, votersOutgoing = [] } = facts.controlOf(group)?.config ?? {};
     const allVote = voters.length === replicas.length && replicas.every(({ replicaId }) => voters.includes(replicaId));
-    return !allVote || votersOutgoing.length > 0;
+    return !allVote || votersOutgoing.length > 0 || replicas.length > facts.state.settings!.replicationFactor;
   });
 
 /** The advice of a problem that concerns one node. Only the cluster's summary says how many failures it survives. */

@@ -8,11 +8,13 @@ export const stillHolding = (problems: readonly Problem[], away: readonly string
 /** Removes what the states of the nodes contradict, so that the sentences of one page agree. */
 export const withoutOutdated = (nodes: readonly ClusterNode[]): ClusterNode[] => {
   const away = nodes.flatMap(({ nodeId, state, report }) => (state === 'alive' && report !== undefined ? [] : nodeId));
+  const hasSplit = nodes.some(({ report }) => report?.split?.phase === 'restarting' || report?.split?.phase === 'done');
   const current = nodes.map((node): ClusterNode => {
     const { state, report } = node;
     if (report === undefined) return node;
     if (state === 'left' || state === 'dead') return { ...node, report: { ...report, reasons: [], problems: [] } };
-    return { ...node, report: { ...report, problems: stillHolding(report.problems, away) } };
+    const problems = stillHolding(report.problems, away).filter(({ code }) => !hasSplit || code !== 'SPLIT_RUNNING');
+    return { ...node, report: { ...report, problems } };
   });
   const lacksCopies = current.some(({ report }) => report?.problems.some(({ code }) => code === 'FEW_COPIES'));
   const isEachSafeToStop = current.every(({ stopObstacles }) => stopObstacles?.length === 0);

@@ -13,11 +13,13 @@ const liveReplicas = (nodes: readonly { readonly state: string }[], replicas: re
 export interface ObservedGroup extends ClusterGroup {
   /** The replicas that are in contact, if they are fewer than those that gossip reports alive. */
   readonly copies?: number;
+  /** The position in `nodes` of the replica that a move is filling. It is no copy yet. */
+  readonly filling?: number;
 }
 
 /** @param groupOfShard the group ID of each shard @param contacts by group ID; default: only gossip counts */
 export const groupsOf = (
-  { nodes, stores, shardLeaders, shardTerms, replicaCounts, replicas, replicationFactor }: ClusterSnapshot,
+  { nodes, stores, shardLeaders, shardTerms, replicaCounts, replicas, newReplicas, replicationFactor }: ClusterSnapshot,
   groupOfShard: Readonly<Uint16Array>,
   contacts?: ReadonlyMap<number, GroupContact>,
 ): ObservedGroup[] => {
@@ -41,7 +43,8 @@ export const groupsOf = (
       const leader = hasQuorum && contact?.hasQuorum !== false ? nodeOf(shardLeaders[shard]!) : -1;
       // Where too many nodes are down, that explains why the other replicas have no leader.
       const missing = hasQuorum && contact !== undefined && contact.copies < live ? { copies: contact.copies } : {};
-      groups.set(id, { shards: 1, firstShard: shard, leader, term, replicas: own, ...missing });
+      const filling = newReplicas?.has(id) && { filling: nodeOf(newReplicas.get(id)!) };
+      groups.set(id, { shards: 1, firstShard: shard, leader, term, replicas: own, ...missing, ...filling });
     }
     at += count;
   }
@@ -70,9 +73,10 @@ export const replicationHealth = (
     countHosts(nodes.flatMap(({ nodeId, leaving }) => (leaving ? [] : nodeId))),
   );
   const unavailable = groups.filter(({ leader }) => leader < 0);
-  const underReplicated = groups.filter(
-    ({ leader, replicas, copies }) => leader >= 0 && (copies ?? liveReplicas(nodes, replicas)) < wanted,
-  );
+  const underReplicated = groups.filter(({ leader, replicas, copies = wanted, filling }) => {
+    const filled = replicas.filter((position) => position !== filling);
+    return leader >= 0 && Math.min(copies, liveReplicas(nodes, filled)) < wanted;
+  });
   const lacksContact = groups.some(({ copies }) => copies !== undefined);
   return {
     factor: replicationFactor,

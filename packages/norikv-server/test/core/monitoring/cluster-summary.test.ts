@@ -59,3 +59,8 @@ test('a low tolerance is stated only if something explains it', () => {
   expect(textOf(new Array(5).fill(READY), { replicationFactor: 5 })).toBe('Healthy: The Raft group is available.');
   expect(textOf(new Array(4).fill(READY), { replicationFactor: 5 })).toContain('survives 1 node failure');
 });
+
+test('advice to split is no fault, and a split is progress from its start', () => {
+  expect(textOf([READY, READY, READY], { problems: [problem('SPLIT_ADVISED')] })).toMatch(/^Healthy/);
+  expect(textOf([READY, READY, { ...READY, split: { phase: 'copying' } }])).toMatch(/^Work in progress/);
+});

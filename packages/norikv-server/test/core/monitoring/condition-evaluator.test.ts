@@ -288,3 +288,27 @@ test('the problems of an outage name its nodes, so that they end with it', () =>
     ['FEW_COPIES', ['n2']],
   ]);
 });
+
+test('a replica that a move is filling is no copy yet', () => {
+  const { nodes } = clusterOf(['alive', 'alive', 'dead', 'alive']);
+  const view = {
+    ...{ nodes, replicationFactor: 3, stores: nodes, shardLeaders: [1], shardTerms: [1], replicaCounts: [4] },
+    replicas: [4, 1, 2, 3],
+  };
+  const countWith = (newReplicas) =>
+    replicationHealth(view, groupsOf({ ...view, newReplicas }, Uint16Array.of(1))).underReplicated.length;
+  expect([new Map([[1, 4]]), new Map([[1, 3]]), new Map()].map(countWith)).toEqual([1, 0, 0]);
+});
+
+test('a lack of contact is reported once it has lasted, and not as the sequel of a restart', () => {
+  const away = clusterOf(['alive', 'left', 'alive']);
+  const unlinked = { ...THREE, replication: { ...away.replication, lacksContact: true } };
+  const codesAt = (seconds) => diagnose(seconds, (at) => (at < 12 ? away : unlinked)).map(({ code }) => code);
+  expect([18, 28].map(codesAt)).toEqual([[], ['FEW_COPIES']]);
+});
+
+test('a node that restarts for a split reports progress, until that takes too long', () => {
+  const facts = () => ({ refusals: ['It restarts'], split: { status: { phase: 'restarting' } } });
+  expect(diagnose(10, facts)).toMatchObject([{ code: 'WRITES_REFUSED', isCritical: false, advice: '' }]);
+  expect(diagnose(70, facts)).toMatchObject([{ code: 'WRITES_REFUSED', isCritical: true }]);
+});

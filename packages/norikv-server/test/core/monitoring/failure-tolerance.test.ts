@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { failureTolerance } from '../../../src/core/monitoring/failure-tolerance.js';
+import { failureTolerance, pendingGroups } from '../../../src/core/monitoring/failure-tolerance.js';
 
 const voters = [1, 2, 3, 4, 5];
 const descriptor = { replicas: voters.map((id) => ({ replicaId: id, nodeId: `n${id}` })), initialReplicas: voters };
@@ -16,4 +16,14 @@ test.each([
   const lags = Object.entries(behind).map(([nodeId, lag]) => ({ nodeId, ...lag }));
   const controlOf = (group) => (group === 1 ? { leads: true, config: { voters } } : undefined);
   expect(failureTolerance({ state, nodeId: 'n1', controlOf, lags, isAlive: () => true })).toBe(expected);
+});
+
+test('a group is pending while it has more replicas than the factor, although all vote', () => {
+  const pendingAt = (replicationFactor) =>
+    pendingGroups({
+      state: { ...state, settings: { replicationFactor }, groupIds: () => [1] },
+      nodeId: 'n1',
+      controlOf() {},
+    });
+  expect([5, 3].map(pendingAt)).toEqual([[], [1]]);
 });

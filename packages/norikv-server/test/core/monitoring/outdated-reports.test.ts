@@ -17,3 +17,9 @@ test('a node is blamed for being down until it is alive and reports', () => {
 test.each(['left', 'dead'])('the last report of a node whose state is %s says nothing about the present', (state) => {
   expect(withoutOutdated([nodeOf('n1', state, [WHILE_ALL_RUN])])[0].report).toEqual({ reasons: [], problems: [] });
 });
+
+test('no node is copying for a split that another has completed', () => {
+  const copying = nodeOf('n1', 'alive', [{ code: 'SPLIT_RUNNING' }]);
+  const beside = (phase) => withoutOutdated([copying, { state: 'alive', report: { problems: [], split: { phase } } }]);
+  expect(['copying', 'restarting'].map((phase) => beside(phase)[0].report.problems.length)).toEqual([1, 0]);
+});

@@ -254,6 +254,16 @@ test.each([
   expect(await values()).toEqual(['1', '20']);
 });
 
+test('a new plan finds that set even if an application has replaced most of its undone keys (rule 26)', async () => {
+  const { db, run, undo } = await interrupt();
+  await run('undo --from b --abandon --yes', 7);
+  const entries = await Array.fromAsync(db.scan({ prefix: 't:', as: 'text' }));
+  const undone = entries.filter(({ value }) => value === '1');
+  await Promise.all(undone.slice(3).map(({ key }) => db.put(key, '5')));
+  await run('backup b --full');
+  expect(await run(`${undo.replace('latest', 'b2')} --allow-gaps`, 7)).toContain('is undone in part');
+});
+
 test('an undo stops if another has begun since its plan (rule 26)', async () => {
   const { db, cwd, env, run } = await start();
   await run('backup b');

@@ -105,6 +105,11 @@ export class History {
     return new History(options, recorder, router, replay, segments.at(-1)!.backup);
   }
 
+  /** When the period begins. */
+  get sinceMs(): number {
+    return timeOf(this.#options.period.since);
+  }
+
   /** The highest {@link Origin.txn}. */
   get txnCount(): number {
     return this.#recorder.txnCount;

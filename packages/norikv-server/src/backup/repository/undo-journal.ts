@@ -18,6 +18,7 @@ interface JournalRecord {
   readonly kind: RecordKind;
   /** The number of its plan's `begin` record. */
   readonly first: number;
+  readonly tornMs: number | undefined;
   readonly keyId: string | undefined;
   readonly data: string;
 }
@@ -31,6 +32,8 @@ const nameOf = (number: number): string => `${UNDO_RECORDS}${String(number).padS
  * if its number is free. A command that finds its next number taken has been replaced, and stops.
  */
 export class UndoJournal {
+  /** When a plan last ended with a set of transactions undone in part. {@link unfinished} reads it. */
+  tornMs: number | undefined;
   readonly #store: ObjectStore;
   readonly #keys: JournalKeys;
   readonly #command: string;
@@ -52,6 +55,7 @@ export class UndoJournal {
   /** The data of the unfinished plan's `begin` record. A plan without progress has changed nothing, and is void. */
   async unfinished(): Promise<Uint8Array | undefined> {
     const last = this.#last === 0 ? undefined : await this.#read(this.#last);
+    this.tornMs = last?.tornMs;
     if (last?.kind !== 'progress') return undefined;
     this.#first = last.first;
     return this.#dataOf(last.first, await this.#read(last.first));
@@ -72,7 +76,8 @@ export class UndoJournal {
     const key = this.#keys.current;
     if (kind === 'begin') this.#first = number;
     const data = key === undefined ? Buffer.from(bytes).toString('base64') : encryptField(key, bytes);
-    const record = seal({ format: FORMAT, kind, first: this.#first, command: this.#command, keyId: key?.id, data });
+    const header = { format: FORMAT, kind, first: this.#first, command: this.#command, tornMs: this.tornMs };
+    const record = seal({ ...header, keyId: key?.id, data });
     // The number is also free if another command has ended the plan and deleted its records, the first one first.
     const isCurrent = async (): Promise<boolean> =>
       kind === 'begin' || kind === 'end'
@@ -83,8 +88,12 @@ export class UndoJournal {
     this.#last = number;
   }
 
-  /** Ends the plan, and deletes its records, which hold values. */
-  async end(): Promise<void> {
+  /**
+   * Ends the plan, and deletes its records, which hold values.
+   * @param tornMs the present, if a set may stay undone in part
+   */
+  async end(tornMs: number | undefined = this.tornMs): Promise<void> {
+    this.tornMs = tornMs;
     await this.append('end', new Uint8Array(0));
     for (const number of await numbersIn(this.#store))
       if (number < this.#last) await this.#store.delete(nameOf(number));
@@ -96,6 +105,7 @@ export class UndoJournal {
     const decode = (fields: Readonly<Record<string, unknown>>): JournalRecord => ({
       kind: asText(fields.kind, /^(begin|steps|progress|end)$/) as RecordKind,
       first: asCount(fields.first, 0, number),
+      tornMs: optional(fields.tornMs, (ms) => asCount(ms, 0, Number.MAX_SAFE_INTEGER)),
       keyId: optional(fields.keyId, (id) => asText(id, /^\w+$/)),
       data: asText(fields.data, /^/),
     });

@@ -14,6 +14,8 @@ export interface UndoChoices {
   readonly clients: readonly string[];
   readonly forces: ForcedSets;
   readonly includesLocks: boolean;
+  /** Whether a plan has ended with a torn set since the period began. */
+  readonly followsTornPlan?: boolean;
 }
 
 /**
@@ -58,6 +60,7 @@ export class Selection {
   /** @param history must reach the present */
   static async of(history: History, scratch: ScratchSpace, choices: UndoChoices): Promise<Selection> {
     const plan = await UndoPlan.open(scratch, history.txnCount);
+    if (choices.followsTornPlan) plan.sets.unmarkedWeightMax = 0;
     const selection = new Selection(plan, history, choices, scratch.environment.clock.now());
     await history.forEachChange((change) => selection.#addChange(change));
     selection.#endKey();

@@ -32,6 +32,8 @@ const MARKS = {
  * transactions that share a key are undone together or not at all. Takes 9 bytes for each.
  */
 export class TxnSets {
+  /** An application may set back a few keys by chance, but not a good part of a request. */
+  unmarkedWeightMax = REQUEST_WEIGHT / 4;
   /** 0 for the root of a set. */
   readonly #parents: Uint32Array;
   readonly #marks: Uint8Array;
@@ -95,8 +97,7 @@ export class TxnSets {
 
   /** Whether some keys of the set are undone and others are not. Those may lie outside the selection. */
   isTorn(txn: number): boolean {
-    // An application may set back a few keys by chance, but not a good part of a request.
-    const isBegunUnseen = this.isLarge(txn) && (this.#unmarked.get(this.rootOf(txn)) ?? 0) > REQUEST_WEIGHT / 4;
+    const isBegunUnseen = this.isLarge(txn) && (this.#unmarked.get(this.rootOf(txn)) ?? 0) > this.unmarkedWeightMax;
     if (isBegunUnseen && this.has(txn, 'untouched')) return true;
     return (
       this.has(txn, 'unfinished') && this.has(txn, 'undone') && (this.has(txn, 'kept') || this.has(txn, 'outside'))

@@ -169,7 +169,7 @@ class UndoCommand {
     if (applied && !work.isStored)
       return undoIncomplete(`${describeTorn(plan.torn)}That was so before this undo. To finish, run it again.`);
     const rest = work.isStored ? waysOut(flags) : 'Nothing was changed.';
-    return undoIncomplete(`${describeTorn(plan.torn)}${howToFinish(plan, applied)} ${rest}`);
+    return undoIncomplete(`${describeTorn(plan.torn)}${howToFinish(plan, applied, work.isStored)} ${rest}`);
   }
 
   async #select(work: UndoWork, forces: ForcedSets, options: StoredSelection): Promise<Selection> {
@@ -243,7 +243,7 @@ class UndoCommand {
     await printSteps(remainder?.plan.left ?? [], output);
     if (!isJson) for (const entry of torn ?? []) await writeOut(`${describeTorn(new Map([entry])).trim()}\n`);
     const abandoned = this.#flags.yes ?? (await confirm('Abandon the unfinished undo?'));
-    if (abandoned) await this.#context.journal.end();
+    if (abandoned) await this.#context.journal.end(torn?.size === 0 ? undefined : systemClock.now());
     if (isJson) await writeJson({ abandoned, ...tornJson(torn) });
     else
       await writeOut(abandoned ? 'The plan is abandoned.\n' : 'Nothing was changed. Add --yes to abandon the plan.\n');

@@ -15,7 +15,10 @@ const REASONS: Readonly<Record<LeftReason, readonly [text: string, remedy?: stri
   outside: ['its transaction also wrote outside the selection', 'widen the selection, or add --partial-transactions'],
   transaction: ['another key of its transaction has changed or is left', '--partial-transactions undoes it'],
   lock: ['looks like a lock', '--include-locks undoes it'],
-  gap: ['a gap, or the lack of the logs, may hide a later write or delete'],
+  gap: [
+    'a gap, or the lack of the logs, may hide a later write or delete',
+    'if there was none, export them from an earlier backup, and import them',
+  ],
 };
 
 type Counts = Readonly<Record<Action, number>>;

@@ -60,8 +60,11 @@ export class UndoWork {
 
   /** @param options are stored with the plan, to recognize a repeat */
   async select(choices: UndoChoices, options: unknown): Promise<Selection> {
-    const { scratch } = this.#setting;
-    const selection = await this.cluster.following(() => Selection.of(this.history, scratch, choices));
+    const { journal, scratch } = this.#setting;
+    const followsTornPlan = (journal.tornMs ?? -1) >= this.history.sinceMs;
+    const selection = await this.cluster.following(() =>
+      Selection.of(this.history, scratch, { ...choices, followsTornPlan }),
+    );
     this.#header = {
       options,
       startedMs: scratch.environment.clock.now(),
@@ -132,7 +135,8 @@ export class UndoWork {
   }
 
   async #end(): Promise<void> {
-    await this.#setting.journal.end();
+    const { journal, scratch } = this.#setting;
+    await journal.end(this.plan.forced.size > 0 ? scratch.environment.clock.now() : undefined);
     this.isStored = false;
   }
 }

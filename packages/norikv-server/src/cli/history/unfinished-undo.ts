@@ -85,12 +85,15 @@ export const describeTorn = (torn: UndoPlan['torn'] | undefined, verb?: string):
   return `Transaction${plural} ${names.join(', ')}${more} ${verb ?? tense} undone in part. `;
 };
 
-export const howToFinish = ({ torn, sets, counts }: UndoPlan, hasRun: boolean): string => {
+export const howToFinish = ({ torn, sets, counts }: UndoPlan, hasRun: boolean, isStored: boolean): string => {
   const reasons = [...torn.keys()].map((txn) => sets.reasonToLeave(txn));
   if (reasons.includes('outside'))
     return 'The selection has only a part of it. Widen --prefix, or select all runs of an undo, which `norikv history` shows.';
-  if (counts.gap > 0)
-    return `A gap may hide later writes of ${counts.gap} keys. --finish-transactions leaves those for you to correct. The other direction may keep the transactions whole, but no new undo can then change the keys that were written in the gap.`;
+  if (counts.gap > 0) {
+    const other =
+      ' The other direction may keep the transactions whole, but no new undo can then change the keys that were written in the gap.';
+    return `A gap may hide later writes of ${counts.gap} keys. --finish-transactions leaves those for you to correct.${isStored ? other : ''}`;
+  }
   return hasRun || reasons.includes('transaction')
     ? 'To finish, repeat the command with --finish-transactions, and correct the keys that it leaves.'
     : 'To finish, repeat the command with --yes.';

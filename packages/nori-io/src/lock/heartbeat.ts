@@ -1,6 +1,8 @@
 // The holder's heartbeat: periodic updates of the lock file's mtime. It serves contenders that can check neither the
 // holder's process nor its socket, because they run on another machine or the file system has no sockets.
+
 import type { BigIntStats } from 'node:fs';
+import type { FileHandle } from 'node:fs/promises';
 import { fs } from '../builtin-module.js';
 import { clearInterval, now, setInterval } from '../time.js';
 import { whileBusy } from '../while-busy.js';
@@ -16,11 +18,11 @@ export type Watched = 'beats' | 'silent' | 'changed';
 
 /** Touches an open file until stopped, without keeping the process alive. */
 export class Heartbeat {
-  readonly #file: fs.promises.FileHandle;
+  readonly #file: FileHandle;
   readonly #timer: NodeJS.Timeout;
   #beating: Promise<void> = Promise.resolve();
 
-  constructor(file: fs.promises.FileHandle, beatMs = BEAT_MS) {
+  constructor(file: FileHandle, beatMs = BEAT_MS) {
     this.#file = file;
     this.#timer = setInterval(() => this.#beat(), beatMs);
     this.#timer.unref();

@@ -5,6 +5,7 @@
 // - macOS takes an flock, which belongs to the open file and so also excludes the same process. libuv adds O_CLOEXEC.
 //
 // A probe asks only for shared access. So neither another probe nor a scanner that reads the file looks like a holder.
+import type { FileHandle } from 'node:fs/promises';
 import { fs } from '../builtin-module.js';
 import { removeLeftover } from './claims.js';
 
@@ -27,7 +28,7 @@ export interface HeldFile {
 }
 
 /** Garbage collection would close a handle, and so end its lock. */
-const handles = new Set<fs.promises.FileHandle>();
+const handles = new Set<FileHandle>();
 
 export const hasKernelLock = (): boolean => process.platform === 'win32' || process.platform === 'darwin';
 
@@ -37,7 +38,7 @@ export const hasKernelLock = (): boolean => process.platform === 'win32' || proc
  */
 export async function takeKernelLock(path: string): Promise<HeldFile | undefined> {
   const exclusive = process.platform === 'win32' ? WINDOWS_EXLOCK : DARWIN_EXLOCK | O_NONBLOCK;
-  let file: fs.promises.FileHandle;
+  let file: FileHandle;
   try {
     file = await fs.promises.open(path, O_RDWR | O_CREAT | O_EXCL | exclusive, 0o600);
   } catch {

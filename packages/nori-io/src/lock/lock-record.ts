@@ -1,3 +1,4 @@
+import type { FileHandle } from 'node:fs/promises';
 import { fs } from '../builtin-module.js';
 import type { LockHolder } from '../lock-holder.js';
 import { whileBusy } from '../while-busy.js';
@@ -51,7 +52,7 @@ const RECORD_BYTES_MAX = 64 * 1024;
 
 /** Reads a lock file, if it exists. */
 export async function readLock(path: string): Promise<FoundLock | DamagedLock | undefined> {
-  let file: fs.promises.FileHandle;
+  let file: FileHandle;
   try {
     file = await whileBusy(() => fs.promises.open(path, 'r'));
   } catch (error) {

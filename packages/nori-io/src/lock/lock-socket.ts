@@ -6,6 +6,7 @@
 // silently truncates longer ones, so the directory is addressed through /proc/self/fd.
 //
 // Socket events use `process.nextTick`, which fake timers can stall. This file avoids waiting for them where it can.
+import type { FileHandle } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { builtinModule, fs } from '../builtin-module.js';
 
@@ -74,7 +75,7 @@ async function withSocketAddress<T>(
   otherwise: T,
   work: (address: string) => Promise<T>,
 ): Promise<T> {
-  let directory: fs.promises.FileHandle;
+  let directory: FileHandle;
   try {
     directory = await fs.promises.open(dirname(lockPath), 'r');
   } catch {

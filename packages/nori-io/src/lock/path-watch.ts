@@ -1,4 +1,5 @@
 import type { BigIntStats } from 'node:fs';
+import type { FileHandle } from 'node:fs/promises';
 import { resolve } from 'node:path';
 import { fs } from '../builtin-module.js';
 import type { PathWatch } from '../file-system.js';
@@ -14,7 +15,7 @@ const CAN_BE_LOST = process.platform !== 'win32';
 
 interface Held {
   readonly path: string;
-  readonly file: fs.promises.FileHandle;
+  readonly file: FileHandle;
   identity: string;
   /** Consecutive failed checks. */
   misses: number;
@@ -51,7 +52,7 @@ export class PathWatcher implements PathWatch {
   async add(path: string): Promise<void> {
     if (!CAN_BE_LOST) return;
     const target = resolve(path);
-    let file: fs.promises.FileHandle | undefined;
+    let file: FileHandle | undefined;
     try {
       file = await fs.promises.open(target, 'r');
       const identity = identityOf(fs.fstatSync(file.fd, { bigint: true }));

@@ -152,14 +152,26 @@ export class ChangeDetector {
   #preparedWritesIn(ranges: readonly GroupsRange[], own: AttemptId): PreparedWrite[] {
     const ownName = nameOf(own);
     const prepared: PreparedWrite[] = [];
-    const covers = ranges.map((range) => coverOf(scanRangeOf(range)));
-    for (const group of new Set(ranges.flatMap(({ groups }) => groups))) {
+    const wide: { readonly index: number; readonly isCovered: (key: string) => boolean }[] = [];
+    for (const [index, range] of ranges.entries()) {
+      if (!isOneKey(range)) {
+        wide.push({ index, isCovered: coverOf(scanRangeOf(range)) });
+        continue;
+      }
+      // Only the locker can write a key, so a commit with hundreds of these ranges looks at no other part.
+      const group = range.groups[0]!;
+      const key = keyText(range.start);
+      const part = this.#deps.store.tableOf(group)?.locks.get(key);
+      if (part && nameOf(part.attempt) !== ownName && part.writes.some((write) => keyText(write.key) === key))
+        prepared.push({ index, group, key, attempt: part.attempt });
+    }
+    for (const group of new Set(wide.flatMap(({ index }) => ranges[index]!.groups))) {
       for (const [name, { attempt, writes }] of this.#deps.store.tableOf(group)?.parts ?? []) {
         if (name === ownName) continue;
         for (const write of writes) {
           const key = keyText(write.key);
-          const index = covers.findIndex((isCovered) => isCovered(key));
-          if (index < 0) continue;
+          const index = wide.find(({ isCovered }) => isCovered(key))?.index;
+          if (index === undefined) continue;
           prepared.push({ index, group, key, attempt });
           break;
         }

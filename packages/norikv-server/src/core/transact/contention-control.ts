@@ -40,11 +40,11 @@ const contains = ({ start, end }: KeyRange, key: Uint8Array): boolean =>
   compareKeys(key, start) >= 0 && (end.length === 0 || compareKeys(key, end) < 0);
 
 /** The starts of the ranges that a commit has read and writes into. A start is usually the scan's prefix. */
-const writtenRangesOf = ({ writes, unchanged = [] }: Txn): Uint8Array[] =>
-  unchanged
-    .filter((range) => writes.some(({ key }, at) => at < KEYS_MAX && contains(range, key)))
-    .slice(0, KEYS_MAX)
-    .map(({ start }) => start);
+const writtenRangesOf = ({ writes, unchanged = [] }: Txn): Uint8Array[] => {
+  const first = writes.slice(0, KEYS_MAX);
+  const written = unchanged.filter((range) => first.some(({ key }) => contains(range, key)));
+  return written.slice(0, KEYS_MAX).map(({ start }) => start);
+};
 
 /** The keys and prefixes whose queues a commit concerns. */
 const writtenKeysOf = (txn: Txn): Uint8Array[] => {

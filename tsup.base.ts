@@ -7,7 +7,7 @@ import { defineConfig, type Options } from 'tsup';
 // @ts-expect-error a script without declarations
 import { writeCommonJs } from './scripts/build/commonjs.mjs';
 // @ts-expect-error a script without declarations
-import { BUILT_IN, httpWithoutFetch, writeNotices } from './scripts/build/dependencies.mjs';
+import { BUILT_IN, lazyBuiltins, writeNotices } from './scripts/build/dependencies.mjs';
 // @ts-expect-error a script without declarations
 import { embedLz4 } from './scripts/build/embed-lz4.mjs';
 
@@ -66,7 +66,7 @@ export const library = (
       noExternal: [...Object.keys({ ...PATHS, ...inlined }), ...(buildsIn ? BUILT_IN : [])],
       // Otherwise tsup would resolve node:http before the plugin.
       removeNodeProtocol: !buildsIn,
-      esbuildPlugins: [embedLz4, ...(buildsIn ? [httpWithoutFetch] : []), ...plugins],
+      esbuildPlugins: [embedLz4, ...(buildsIn ? [lazyBuiltins] : []), ...plugins],
       esbuildOptions: (options) => {
         options.alias = inlined;
         // Development dependencies that the sources import are bundled. Only their ES modules allow tree shaking.

@@ -78,7 +78,7 @@ const builtClient = {
 export async function bundleRuntime(entries, { outdir = dist, hasChecks = false } = {}) {
   const { build } = await import('esbuild');
   const { embedLz4 } = await import('./embed-lz4.mjs');
-  const { BUILT_IN, connectWithoutFetch, httpWithoutFetch, writeNotices } = await import('./dependencies.mjs');
+  const { BUILT_IN, connectWithoutFetch, lazyBuiltins, writeNotices } = await import('./dependencies.mjs');
   const { buildPrograms } = await import('./programs.mjs');
   const { buildDashboard } = await import('../../packages/norikv-server/dashboard/build.mjs');
   const programs = {
@@ -103,7 +103,7 @@ export async function bundleRuntime(entries, { outdir = dist, hasChecks = false 
       mainFields: ['module', 'main'],
       conditions: ['module'],
       define: { 'globalThis.NORI_CHECKS': String(hasChecks) },
-      plugins: [embedLz4, httpWithoutFetch, plugin],
+      plugins: [embedLz4, lazyBuiltins, plugin],
       chunkNames: 'chunk-[hash]',
       tsconfig: join(root, 'tsconfig.json'),
       external: Object.keys(manifest.dependencies).filter((name) => !BUILT_IN.includes(name)),

@@ -22,18 +22,20 @@ export const writeNotices = (dist) =>
   writeFileSync(join(dist, 'THIRD-PARTY-NOTICES.txt'), readFileSync(local('THIRD-PARTY-NOTICES.txt')));
 
 /**
- * Loads node:http as `require` would. An `import` reads all its exports, and `WebSocket` loads the
- * whole implementation of `fetch`.
+ * Loads some modules of Node.js as `require` would. An `import` reads all their exports, and some of those load further
+ * modules: the `WebSocket` of node:http loads the whole implementation of `fetch`.
  * @type {import('esbuild').Plugin}
  */
-export const httpWithoutFetch = {
-  name: 'node:http without fetch',
+export const lazyBuiltins = {
+  name: 'lazy exports of Node.js',
   setup({ onResolve, onLoad }) {
-    onResolve({ filter: /^(node:)?http$/ }, ({ kind }) =>
-      kind === 'import-statement' ? { path: 'http', namespace: 'builtin', sideEffects: false } : undefined,
+    onResolve({ filter: /^(node:)?(http|fs|crypto|process|tls|util|zlib)$/ }, ({ kind, path }) =>
+      kind === 'import-statement'
+        ? { path: path.replace('node:', ''), namespace: 'builtin', sideEffects: false }
+        : undefined,
     );
-    onLoad({ filter: /./, namespace: 'builtin' }, () => ({
-      contents: "module.exports = require('./builtin-module.ts').builtinModule('node:http');",
+    onLoad({ filter: /./, namespace: 'builtin' }, ({ path }) => ({
+      contents: `module.exports = require('./builtin-module.ts').builtinModule('node:${path}');`,
       resolveDir: local('../../packages/nori-io/src'),
     }));
   },

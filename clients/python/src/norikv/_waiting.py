@@ -15,6 +15,9 @@ from ._process import Signal
 from ._scheduler import Notifier
 from ._types import Seconds
 
+_MANY_WAITING = 64
+_BURST_INTERVAL = 0.002
+
 
 def deadline_after(timeout: Seconds | None) -> float:
     return math.inf if timeout is None else monotonic() + to_seconds("timeout", timeout)
@@ -41,9 +44,14 @@ def _resolve(future: asyncio.Future[None]) -> None:
 
 
 class _Waker:
-    """Resolves futures of one event loop from any thread. A burst shares one wake-up, which costs a system call."""
+    """Resolves futures of one event loop from any thread. A burst shares one wake-up, which costs a system call.
+
+    That call also hands the GIL to the loop, which then finds only the first futures of the burst. So while many tasks
+    wait, the loop collects the rest at short intervals, and needs no further wake-up.
+    """
 
     def __init__(self) -> None:
+        self.waiting = 0
         self._futures: deque[asyncio.Future[None]] = deque()
         self._is_scheduled = False
 
@@ -60,7 +68,10 @@ class _Waker:
                     raise
 
     def _run(self) -> None:
-        self._is_scheduled = False
+        if self.waiting >= _MANY_WAITING and self._futures:
+            asyncio.get_running_loop().call_later(_BURST_INTERVAL, self._run)
+        else:
+            self._is_scheduled = False
         while self._futures:
             _resolve(self._futures.popleft())
 
@@ -78,6 +89,7 @@ async def wait_async(notifier: Notifier, condition: Callable[[], bool], deadline
         future: asyncio.Future[None] = loop.create_future()
         listener, timer = functools.partial(waker.wake, future), None
         notifier.listeners.add(listener)
+        waker.waiting += 1
         try:
             if condition():
                 return True
@@ -89,6 +101,7 @@ async def wait_async(notifier: Notifier, condition: Callable[[], bool], deadline
             if condition():
                 return True
         finally:
+            waker.waiting -= 1
             notifier.listeners.discard(listener)
             if timer is not None:
                 timer.cancel()

@@ -17,12 +17,12 @@ export const isMembershipEvent = ({ code = '' }: MergedEvent): boolean => MEMBER
 const isProblem = (code: string): boolean => code === code.toUpperCase();
 
 const describeSpan = (
-  { code = '', lastMs, message }: Pick<MergedEvent, 'code' | 'lastMs' | 'message'>,
+  { code, lastMs, hasEnded }: { readonly code: string; readonly lastMs: number; readonly hasEnded: boolean },
   { nodes }: ClusterReport,
 ): string => {
   if (!isProblem(code)) return 'Within';
   const problems = nodes.flatMap(({ report }) => report?.problems ?? []);
-  return problems.some((each) => each.message === message && each.sinceMs <= lastMs) ? 'Ongoing for' : 'Lasted';
+  return !hasEnded && problems.some((each) => each.code === code && each.sinceMs <= lastMs) ? 'Ongoing for' : 'Lasted';
 };
 
 export const EventList = ({
@@ -37,7 +37,7 @@ export const EventList = ({
   if (incidents.length === 0) return <p class="dim">No events in the last hour.</p>;
   return (
     <ol class="incidents">
-      {incidents.map(({ nodeIds, id, code = '', atMs, lastMs, isBad, message }) => (
+      {incidents.map(({ nodeIds, id, code = '', atMs, lastMs, hasEnded = false, isBad, message }) => (
         <li key={`${nodeIds[0]} ${id}`} class={isBad ? 'bad' : ''}>
           <time>{time(atMs)}</time>
           <span class="node">
@@ -53,7 +53,7 @@ export const EventList = ({
             {(isProblem(code) || lastMs - atMs > 3000) && (
               <small>
                 {' '}
-                {describeSpan({ code, lastMs, message }, report)} {duration(Math.max(1000, lastMs - atMs))}.
+                {describeSpan({ code, lastMs, hasEnded }, report)} {duration(Math.max(1000, lastMs - atMs))}.
               </small>
             )}
           </span>

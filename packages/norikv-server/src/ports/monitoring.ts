@@ -80,6 +80,8 @@ export interface HistoryEntry {
   readonly code?: string;
   readonly atMs: number;
   readonly lastMs: number;
+  /** Set once a problem is no longer reported. */
+  readonly hasEnded?: boolean;
   readonly isBad: boolean;
   readonly message: string;
 }
@@ -186,6 +188,8 @@ export interface NodeReport {
   readonly encryption?: EncryptionStatus | undefined;
   /** Absent if the cluster has always had several Raft groups. */
   readonly split?: SplitStatus | undefined;
+  /** Whether the replica has stopped for the switch of a split. */
+  readonly isSealed?: boolean;
   readonly replication?: ReplicationReport | undefined;
 }
 

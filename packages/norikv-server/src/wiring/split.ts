@@ -152,6 +152,7 @@ export const serveSplit = (
   let closing: Promise<void> | undefined;
   return {
     part: { coordinator, estimate },
+    report: () => ({ isSealed: own.isSealed }),
     close: {
       monitors: () => coordinator.close(),
       background: ({ isRestart }) => {

@@ -24,6 +24,8 @@ export const summarize = (cluster: Cluster): ClusterSummary => {
     return { mood: 'bad', headline: 'Critical', service: serviceOf(cluster) };
   if (nodes.some(({ report }) => report?.split?.phase === 'restarting'))
     return { ...PROGRESS, service: 'The nodes restart to complete the split, so requests have to wait.' };
+  if (nodes.some(({ report }) => report?.isSealed))
+    return { ...PROGRESS, service: 'The replicas have stopped to complete the split, so requests have to wait.' };
   const own = nodes.find((node) => node.nodeId === nodeId)?.report;
   if (own === undefined || groups.length === 0 || isStarting(own))
     return { ...PROGRESS, service: `Node ${nodeId} is starting, and does not know the state of the cluster yet.` };

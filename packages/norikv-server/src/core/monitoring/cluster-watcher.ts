@@ -22,7 +22,7 @@ import { reportedRestartObstacles, stopObstacles } from './stop-safety.js';
 
 const POLL_INTERVAL_MS = 900;
 const CALL_TIMEOUT_MS = 2000;
-/** A node's last report is hidden once it has not responded for this long. */
+/** A node's last report is hidden once it is disconnected, or has not responded for this long. */
 const SILENT_MS = 5000;
 /** An older report does not count towards whether a node is safe to stop. */
 const CURRENT_MS = 2500;
@@ -191,8 +191,11 @@ export class ClusterWatcher implements ClusterWatch {
     const { nodes } = clusterMap();
     const peers = calls();
     const reachable = new Set(peers?.reachable());
-    for (const nodeId of this.#known.keys())
+    for (const [nodeId, known] of this.#known) {
       if (!nodes.some((node) => node.nodeId === nodeId)) this.#known.delete(nodeId);
+      // The next connection may lead to a new process, for which the report does not speak.
+      else if (nodeId !== own && !reachable.has(nodeId)) known.respondedMs = Number.NEGATIVE_INFINITY;
+    }
     for (const { nodeId } of nodes) {
       if (peers === undefined || nodeId === own || !reachable.has(nodeId)) continue;
       requestReport(peers, nodeId, this.#newestMs(nodeId)).then(

@@ -38,6 +38,8 @@ interface Entry extends Tally {
   groups?: Set<number>;
   /** Of a problem: 0 for progress, 1 for a warning, 2 if it is critical. The highest so far. */
   severity?: number;
+  /** When a problem was first missing. */
+  endedMs?: number | undefined;
   incident: HistoryEntry;
 }
 
@@ -179,9 +181,11 @@ export class EventHistory {
       const severity = isProgress(problem) ? 0 : 1 + Number(problem.isCritical);
       const isWorse = severity > (kept.severity ?? 0) || !kept.incident.isBad;
       kept.severity = Math.max(severity, kept.severity ?? 0);
+      kept.endedMs = undefined;
       kept.incident = { ...kept.incident, lastMs: nowMs, ...(isWorse && { isBad: severity > 0, message }) };
       lasting.add(id);
     }
+    for (const kept of this.#kept) if (kept.severity !== undefined && !lasting.has(kept.kind)) kept.endedMs ??= nowMs;
   }
 
   /** Records a change of the cluster's settings. */
@@ -201,8 +205,11 @@ export class EventHistory {
     return kept;
   }
 
-  /** Returns the entries that began or were extended after `ms`. */
+  /** Returns the entries that began, were extended or ended after `ms`. */
   since(ms: number): HistoryEntry[] {
-    return this.#kept.flatMap(({ incident }) => (incident.lastMs > ms ? [incident] : []));
+    return this.#kept.flatMap(({ incident, endedMs }) => {
+      if ((endedMs ?? incident.lastMs) <= ms) return [];
+      return endedMs === undefined ? incident : { ...incident, hasEnded: true };
+    });
   }
 }

@@ -106,7 +106,12 @@ export class MergedEvents {
       const isWitness = !before?.nodeIds.includes(nodeId) || incident.id < 0 || before.id < 0;
       if (before !== undefined && isWitness && incident.atMs - before.atMs < SAME_EVENT_MS) {
         const lastMs = Math.max(before.lastMs, incident.lastMs);
-        entries[at!] = { ...before, lastMs, nodeIds: [...new Set([...before.nodeIds, nodeId])].sort() };
+        entries[at!] = {
+          ...before,
+          lastMs,
+          ...(before.hasEnded && !incident.hasEnded && { hasEnded: false }),
+          nodeIds: [...new Set([...before.nodeIds, nodeId])].sort(),
+        };
       } else latest.set(topic, entries.push({ ...incident, nodeIds: [nodeId] }) - 1);
     }
     return entries.reverse();

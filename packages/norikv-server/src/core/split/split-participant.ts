@@ -106,7 +106,7 @@ export class SplitParticipant implements SplitMember {
         const { phase, groupCount } = deps.meta.state.split;
         return phase === 'copying' && this.#hasReplica ? groupCount : undefined;
       },
-      isSealed: () => this.#seal !== undefined,
+      isSealed: () => this.isSealed,
       onNoRoom: (reason) =>
         void this.#abort(deps.meta.state.split.attempt, `Node ${deps.nodeId}: ${reason}`, { isFinal: true }),
     });
@@ -184,6 +184,10 @@ export class SplitParticipant implements SplitMember {
 
   async report(attempt: number): Promise<Version> {
     return this.#sealOf(attempt).stored;
+  }
+
+  get isSealed(): boolean {
+    return this.#seal !== undefined;
   }
 
   #sealOf(attempt: number): Seal {

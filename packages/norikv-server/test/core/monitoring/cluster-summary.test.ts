@@ -31,6 +31,7 @@ test('a starting node says nothing about the others, unless it has a critical pr
 test('the restart of a split is progress', () => {
   const restarting = { ...READY, ready: false, split: { phase: 'restarting' } };
   expect(textOf([READY, restarting, undefined])).toMatch(/^Work in progress: .* split, so requests have to wait\.$/);
+  expect(textOf([READY, { ...READY, isSealed: true }, READY])).toMatch(/^Work in progress: .* have to wait\.$/);
 });
 
 test.each([

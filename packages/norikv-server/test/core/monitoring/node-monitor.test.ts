@@ -114,7 +114,7 @@ test('extends the entry of an ongoing problem and keeps it for an hour', () => {
   events.recordProblems([{ ...problem, message: 'It takes 50 ms.' }], 20_000);
   events.recordProblems([], 22_000);
   const told = { id: 8000, code: 'DISK_SLOW', atMs: 5000, lastMs: 20_000, isBad: true, message: 'It takes 30 ms.' };
-  expect(events.since(0)).toEqual([told]);
+  expect(events.since(21_000)).toEqual([{ ...told, hasEnded: true }]);
   events.record(became(3_600_000, 1));
   expect(events.since(0)).toHaveLength(2);
   events.record(became(3_700_000, 1));
@@ -376,4 +376,24 @@ test.each([
   third = fault;
   for (let i = 1; i < seconds; i++) await second();
   expect(await second()).toEqual(safe);
+});
+
+test("a disconnected node's report does not speak for its next process", async () => {
+  const clock = new VirtualClock();
+  const report = () => ({ ready: true, problems: [], history: [], incidents: [] });
+  let reachable = ['n2'];
+  const watcher = new ClusterWatcher({
+    ...{ clock, nodeId: 'n1', report, groupOfShard: () => new Uint16Array(4) },
+    clusterMap: () => clusterMapOf('alive', 'alive'),
+    calls: () => ({ reachable: () => reachable, call: async () => encodeReport(report()) }),
+  });
+  const isReadyAfterPoll = async () => {
+    await clock.advanceAsync(1000);
+    watcher.poll();
+    await new Promise(setImmediate);
+    return watcher.since(0).report.nodes[1].report?.ready;
+  };
+  expect(await isReadyAfterPoll()).toBe(true);
+  reachable = [];
+  expect(await isReadyAfterPoll()).toBeUndefined();
 });

@@ -10,6 +10,8 @@ import { type ForcedSets, UndoPlan } from './plan.js';
 import { actionAt, isLeft, type LeftReason, type Step } from './step.js';
 import { type PlanHeader, readPlan, type StoredKey } from './stored-plan.js';
 
+const PROOF_KEYS_MIN = 16;
+
 /** What the history shows of a key after the period. */
 interface Sequel {
   last?: KeyChange | undefined;
@@ -28,7 +30,8 @@ const isSame = (a: Version | undefined, b: Version | undefined): boolean =>
  * The journal lacks the outcome of the requests that were in flight, and all that other clients have done since. So:
  *
  *  1. Read the steps and the history side by side, in the order of the keys.
- *  2. A request in doubt was applied if the log has its mark. Where the log is missing, its keys' states decide.
+ *  2. A request in doubt was applied if the log has its mark. Where the log is missing, its keys' states decide,
+ *     but a few keys that merely have the planned values are never written again.
  *  3. Leave a key that another client has changed, and an absent one that it may have deleted unseen.
  */
 export class Remainder {
@@ -87,7 +90,7 @@ export class Remainder {
   }
 
   /** @param sequel undefined if the history lacks the key, as after a prune */
-  #add({ step, progress, record }: StoredKey, sequel: Sequel | undefined): void {
+  #add({ step, progress, record, partKeys }: StoredKey, sequel: Sequel | undefined): void {
     const { plan } = this;
     if (isLeft(step.action)) {
       if (!this.#isBack) plan.add({ ...step, txn: 0 });
@@ -101,7 +104,10 @@ export class Remainder {
       const mayBeApplied = !this.#unapplied.has(request);
       const hasMoved = mayBeApplied && last !== undefined && isUnknown(last) && !isSame(last.after, version);
       const isAtGoal = hasMoved && areAlike(last.after, isUndone ? step.expected : step.target);
-      const own = undo !== undefined && !isSame(undo.after, version) ? undo : isAtGoal ? last : undefined;
+      // An application may have written the same value. Only many keys are proof enough to take the write back.
+      const isOwn =
+        isAtGoal && (isUndone === this.#isBack || (progress!.doubt === 'part' && partKeys >= PROOF_KEYS_MIN));
+      const own = undo !== undefined && !isSame(undo.after, version) ? undo : isOwn ? last : undefined;
       // A key that is absent on both sides of a gap may have been restored and deleted in it.
       const mayHideWrite = mayBeApplied && !!last?.isInGap && last.after === undefined && step.action !== 'rewrite';
       isInDoubt = own === undefined && (hasMoved || mayHideWrite);
@@ -118,7 +124,8 @@ export class Remainder {
     plan.sets.mark(txn, 'hasEffect');
     // The delete of an absent key leaves no trace in a gap, and gives the same state either way.
     const isVoid = step.expected === undefined && step.target === undefined;
-    if (!isVoid && (!isInDoubt || progress!.doubt === 'part')) {
+    // A single request tears no set, whatever has become of its keys.
+    if (!isVoid && progress?.doubt !== 'key') {
       if (isUndone || isInDoubt) plan.sets.mark(txn, 'undone');
       if (!isUndone || isInDoubt) plan.sets.mark(txn, 'kept');
     }

@@ -221,3 +221,18 @@ test('an undo that restores the damaged value of one key by coincidence redoes n
   expect(await undo('luck', refund)).toMatchObject({ restore: 0, torn: 0 });
   expect(await valuesOf('luck')).toEqual(['100']);
 });
+
+test("going back takes no application's write for its own, although a gap hides the marks (rule 26)", async () => {
+  const keys = ['alike:flag', 'alike:a', 'alike:b'];
+  await putAll(keys, 'old');
+  const incident = await during('alike', () => Promise.all([bad.put(keys[0], 'bad'), putAll(keys.slice(1), 'bad')]));
+  // The first run loses the request for the flag, and the second that for the transaction.
+  await expect(undo('alike', incident, interruptAfter(0))).rejects.toThrow('lost');
+  await good.put(keys[0], 'old');
+  await backUp('alike', '--full');
+  await expect(undo('alike', incident, interruptAfter(0))).rejects.toThrow('lost');
+  await Promise.all(keys.slice(1).map((key) => good.put(key, 'old')));
+  await backUp('alike', '--full');
+  expect(await undo('alike', { ...incident, isBack: true })).toMatchObject({ restore: 0, gap: 3, torn: 0 });
+  expect(await valuesOf('alike')).toEqual(['old', 'old', 'old']);
+});

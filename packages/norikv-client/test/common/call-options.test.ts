@@ -77,6 +77,7 @@ const NODE_CLIENT = {
   ],
   watchCluster: last({}),
   connectionError: [],
+  sendTxn: [],
   skipToSequence: [],
   stats: [],
 };

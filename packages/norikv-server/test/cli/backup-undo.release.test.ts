@@ -182,7 +182,7 @@ const interrupt = async (variables = {}) => {
   return { ...context, undo, add, values, beforeUndo };
 };
 
-test("every repeat fails over a torn transaction, until it goes back, without an admin's token (rule 26)", async () => {
+test("every repeat fails over a torn transaction, also without an admin's token, until it goes back (rule 26)", async () => {
   const { run, json, undo, add, values } = await interrupt();
   expect(await run(undo.replace(' --yes', ''), 7)).toMatch(
     /Transaction \d+ \(with the key t:\d+\) is undone in part. To finish, repeat the command with --yes/,
@@ -195,7 +195,8 @@ test("every repeat fails over a torn transaction, until it goes back, without an
   await run('backup b');
   expect(await run(undo, 7)).toMatch(/UNDO_INCOMPLETE: .*--finish-transactions.*\nINCOMPLETE 0 restored/s);
   expect(await run(`${undo} -o json`, 7)).toMatch(/"incomplete":\[\d+\]/);
-  await run('undo --yes --from b --go-back --token-file operator.token');
+  // Only the logs show whether the request in doubt has written its keys.
+  await run('undo --yes --from b --go-back');
   expect(await values()).toEqual(['2', '40', '7']);
   expect(await run('undo --yes --from b --go-back', 1)).toContain('No undo is unfinished');
   expect((await json(undo.replace('latest', 'b2'))).at(-1)).toMatchObject({ restored: 0, removed: 0, left: 10_001 });

@@ -10,8 +10,6 @@ import { type ForcedSets, UndoPlan } from './plan.js';
 import { actionAt, isLeft, type LeftReason, type Step } from './step.js';
 import { type PlanHeader, readPlan, type StoredKey } from './stored-plan.js';
 
-const PROOF_KEYS_MIN = 16;
-
 /** What the history shows of a key after the period. */
 interface Sequel {
   last?: KeyChange | undefined;
@@ -31,7 +29,7 @@ const isSame = (a: Version | undefined, b: Version | undefined): boolean =>
  *
  *  1. Read the steps and the history side by side, in the order of the keys.
  *  2. A request in doubt was applied if the log has its mark. Where the log is missing, its keys' states decide,
- *     but a few keys that merely have the planned values are never written again.
+ *     but a key that merely has its planned value is never written again.
  *  3. Leave a key that another client has changed, and an absent one that it may have deleted unseen.
  */
 export class Remainder {
@@ -90,7 +88,7 @@ export class Remainder {
   }
 
   /** @param sequel undefined if the history lacks the key, as after a prune */
-  #add({ step, progress, record, partKeys }: StoredKey, sequel: Sequel | undefined): void {
+  #add({ step, progress, record }: StoredKey, sequel: Sequel | undefined): void {
     const { plan } = this;
     if (isLeft(step.action)) {
       if (!this.#isBack) plan.add({ ...step, txn: 0 });
@@ -98,19 +96,20 @@ export class Remainder {
     }
     const { last, undo } = sequel ?? {};
     let { isUndone, version } = progress ?? { isUndone: false, version: step.expected };
+    let isReplaced = false;
     let isInDoubt = progress !== undefined && progress.doubt !== 'no';
     if (isInDoubt && sequel !== undefined) {
       const request = `${step.txn} ${record}`;
       const mayBeApplied = !this.#unapplied.has(request);
       const hasMoved = mayBeApplied && last !== undefined && isUnknown(last) && !isSame(last.after, version);
       const isAtGoal = hasMoved && areAlike(last.after, isUndone ? step.expected : step.target);
-      // An application may have written the same value. Only many keys are proof enough to take the write back.
-      const isOwn =
-        isAtGoal && (isUndone === this.#isBack || (progress!.doubt === 'part' && partKeys >= PROOF_KEYS_MIN));
+      // An application may have written the same value, so such a key counts as done, but is never written again.
+      const isOwn = isAtGoal && isUndone === this.#isBack;
       const own = undo !== undefined && !isSame(undo.after, version) ? undo : isOwn ? last : undefined;
       // A key that is absent on both sides of a gap may have been restored and deleted in it.
       const mayHideWrite = mayBeApplied && !!last?.isInGap && last.after === undefined && step.action !== 'rewrite';
       isInDoubt = own === undefined && (hasMoved || mayHideWrite);
+      isReplaced = hasMoved && !isAtGoal;
       if (isAtGoal) this.#guessed.add(request);
       if (step.txn !== 0 && version !== undefined && (last === undefined || isSame(last.after, version)))
         this.#unapplied.add(request);
@@ -132,7 +131,7 @@ export class Remainder {
     const [state, other] = isUndone ? [step.target, step.expected] : [step.expected, step.target];
     const expected = version && state && { ...state, term: version.term, index: version.index };
     const write: Step = { ...step, action: step.action === 'rewrite' ? 'rewrite' : 'restore', expected, target: other };
-    const reason = isInDoubt ? 'gap' : this.#reasonToLeave(write, sequel);
+    const reason = isInDoubt ? (isReplaced ? 'changed' : 'gap') : this.#reasonToLeave(write, sequel);
     if (isInDoubt || isUndone === this.#isBack) plan.add({ ...write, action: reason ?? actionAt(write, this.#nowMs) });
     else plan.add({ ...write, txn: 0, action: 'undone' });
   }

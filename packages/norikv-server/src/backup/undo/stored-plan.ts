@@ -26,8 +26,6 @@ export interface StoredKey {
   readonly progress: Progress | undefined;
   /** Numbers the record of that progress. Its keys of one set were sent in one request. */
   readonly record: number;
-  /** How many keys that request has, if it is one of several for a set. Otherwise 0. */
-  readonly partKeys: number;
 }
 
 export const storePlan = async (journal: UndoJournal, header: PlanHeader, plan: UndoPlan): Promise<void> => {
@@ -57,15 +55,13 @@ export const readPlan = async (
 ): Promise<Iterator<StoredKey, undefined>> => {
   const sort = await scratch.newSort();
   const to = new ByteWriter();
-  const partKeys = new Map<number, number>();
   let count = 0;
   for await (const { kind, data } of journal.records()) {
     count++;
     scratch.environment.signal?.throwIfAborted();
     for (const from = new ByteReader(data); from.remaining > 0;) {
       const start = data.length - from.remaining;
-      const { key, doubt } = kind === 'steps' ? { ...readStep(from), doubt: 'no' } : readProgress(from);
-      if (doubt === 'part') partKeys.set(count, (partKeys.get(count) ?? 0) + 1);
+      const { key } = kind === 'steps' ? readStep(from) : readProgress(from);
       to.reset();
       to.varint(count);
       to.bytes(data.subarray(start, data.length - from.remaining));
@@ -81,8 +77,8 @@ export const readPlan = async (
       if (last !== undefined && last.text !== text) yield last;
       last =
         last?.text === text
-          ? { ...last, record, partKeys: partKeys.get(record) ?? 0, progress: readProgress(from) }
-          : { text, record, partKeys: 0, step: readStep(from), progress: undefined };
+          ? { ...last, record, progress: readProgress(from) }
+          : { text, record, step: readStep(from), progress: undefined };
     }
     if (last !== undefined) yield last;
   })();

@@ -44,20 +44,23 @@ describe('random interruptions of large sets', () => {
     });
     await afterRun();
 
-    const check = async (ledger: Ledger, isBack: boolean) => {
+    const check = async (ledger: Ledger, isBack: boolean, isInDoubt = false) => {
       const before = await ledger.read(good);
       const { torn, isStored } = await (await planOf(name, ledger.prefix, { isBack })).apply();
       const after = await ledger.read(good);
       expect([torn, isStored], ledger.prefix).toEqual([Number(after.isTorn), after.isTorn]);
-      const [isPossible, goal] = isBack ? [before.mayGoBack, { undone: 0 }] : [before.isFree, { kept: 0 }];
+      const [isPossible, goal] = isBack
+        ? [before.mayGoBack && !isInDoubt, { undone: 0 }]
+        : [before.isFree, { kept: 0 }];
       expect(after, ledger.prefix).toMatchObject(isPossible ? goal : before);
     };
-    await all(async (ledger) => {
+    await all(async (ledger, at) => {
       for (let repeat = 0; repeat < 2; repeat++) await check(ledger, false);
       if (!(await ledger.read(good)).isTorn) return;
       await ledger.pay(good, ledger.steps.afterwards);
       await interrupt(name, ledger, true, { isBack: true });
-      await check(ledger, true);
+      // A gap hides who has written the keys of the request whose answer was lost.
+      await check(ledger, true, name === 'gap' && at % 2 === 1);
     });
   });
 });

@@ -222,6 +222,17 @@ test('an undo that restores the damaged value of one key by coincidence redoes n
   expect(await valuesOf('luck')).toEqual(['100']);
 });
 
+test('going back leaves a large set if an application may have written the keys of its last request (rule 26)', async () => {
+  const keys = Array.from({ length: 600 }, (_, at) => `repair:${1000 + at}`);
+  await putAll(keys, 'old');
+  const incident = await during('repair', () => putAll(keys, 'bad'));
+  await expect(undo('repair', incident, interruptAfter(1))).rejects.toThrow('lost');
+  await good.txn({ writes: keys.slice(500).map((key) => ({ type: 'put', key, value: 'old' })) });
+  await backUp('repair', '--full');
+  expect(await undo('repair', { ...incident, isBack: true })).toMatchObject({ restore: 0, gap: 100, torn: 1 });
+  expect(await undo('repair', incident)).toMatchObject({ restore: 0, torn: 0, isStored: false });
+});
+
 test("going back takes no application's write for its own, although a gap hides the marks (rule 26)", async () => {
   const keys = ['alike:flag', 'alike:a', 'alike:b'];
   await putAll(keys, 'old');

@@ -248,8 +248,8 @@ test.each([
   const again = `${undo.replace('latest', 'b2')} --allow-gaps`;
   expect(await run('undo --from b --abandon --yes', 7)).toContain('--since b1 --until b2 --finish-transactions`');
   if (backUp) await run(backUp);
-  if (backUp) expect(await run(again.replace('b2', beforeUndo), 7)).toContain('is undone in part');
-  expect(await run(again, 7)).toContain('is undone in part');
+  if (backUp) expect(await run(again.replace('b2', beforeUndo), 7)).toContain('undone in part');
+  expect(await run(again, 7)).toContain('undone in part');
   // Nothing shows that the abandoned undo has written the keys that this one leaves.
   expect(await run(`${again} --finish-transactions`, 7)).toContain('may be undone in part. The plan has ended');
   expect(await values()).toEqual(['1', '20']);
@@ -262,7 +262,7 @@ test('a new plan finds that set even if an application has replaced most of its 
   const undone = entries.filter(({ value }) => value === '1');
   await Promise.all(undone.slice(3).map(({ key }) => db.put(key, '5')));
   await run('backup b --full');
-  expect(await run(`${undo.replace('latest', 'b2')} --allow-gaps`, 7)).toContain('is undone in part');
+  expect(await run(`${undo.replace('latest', 'b2')} --allow-gaps`, 7)).toContain('undone in part');
 });
 
 test('an undo stops if another has begun since its plan (rule 26)', async () => {

@@ -169,7 +169,13 @@ class UndoCommand {
     if (applied && !work.isStored)
       return undoIncomplete(`${describeTorn(plan.torn)}That was so before this undo. To finish, run it again.`);
     const rest = work.isStored ? waysOut(flags) : 'Nothing was changed.';
-    return undoIncomplete(`${describeTorn(plan.torn)}${howToFinish(plan, applied, work.isStored)} ${rest}`);
+    const state = describeTorn(plan.torn, plan.counts.gap > 0 ? 'may be' : undefined);
+    const lacksAdmin =
+      plan.counts.gap > 0 && work.cluster.logsError !== undefined && !(work.cluster.logsError instanceof LogGapError);
+    const next = lacksAdmin
+      ? "Repeat the command with an admin's token, which can read the nodes' logs. Without one: "
+      : '';
+    return undoIncomplete(`${state}${next}${howToFinish(plan, applied, work.isStored)} ${rest}`);
   }
 
   async #select(work: UndoWork, forces: ForcedSets, options: StoredSelection): Promise<Selection> {

@@ -92,7 +92,7 @@ export const howToFinish = ({ torn, sets, counts }: UndoPlan, hasRun: boolean, i
   if (counts.gap > 0) {
     const other =
       ' The other direction may keep the transactions whole, but no new undo can then change the keys that were written in the gap.';
-    return `A gap, or the lack of an admin's token, may hide later writes of ${counts.gap} keys. --finish-transactions leaves those for you to correct.${isStored ? other : ''}`;
+    return `A gap, or the lack of the logs, may hide later writes of ${counts.gap} keys. --finish-transactions leaves those for you to correct.${isStored ? other : ''}`;
   }
   return hasRun || reasons.includes('transaction')
     ? 'To finish, repeat the command with --finish-transactions, and correct the keys that it leaves.'

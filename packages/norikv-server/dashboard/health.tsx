@@ -13,9 +13,7 @@ const Entry = ({ problem, nowMs }: { readonly problem: ProblemGroup; readonly no
       {otherMessages.length > 0 && (
         <details>
           <summary>
-            {nodeIds.length > 1
-              ? `Reported by ${nodeIds.length} nodes: ${nodeIds.join(', ')}`
-              : `${otherMessages.length} more`}
+            {otherMessages.length} more of this kind{nodeIds.length > 1 && `, from ${nodeIds.join(', ')}`}
           </summary>
           {otherMessages.map((other) => (
             <p key={other}>{other}</p>

@@ -19,6 +19,10 @@ export interface Problem {
   readonly message: string;
   /** What the operator should do. Empty for planned work. */
   readonly advice: string;
+  /** Tells apart the problems of one code. */
+  readonly subject?: string;
+  /** The message for the history, if that must lack a count which keeps changing. */
+  readonly summary?: string | undefined;
   /** The nodes whose absence it reports or blames, if any. */
   readonly awayNodes?: readonly string[] | undefined;
 }

@@ -34,8 +34,10 @@ export const healthReport = (node: KvNode, readiness: Readiness) => {
     ready,
     draining: readiness.draining,
     reasons: ready ? status.reasons : reasons,
-    problems: status.problems.map(({ isCritical, sinceMs, awayNodes: _, ...problem }) => ({
-      ...problem,
+    problems: status.problems.map(({ code, message, advice, isCritical, sinceMs }) => ({
+      code,
+      message,
+      advice,
       critical: isCritical,
       since: new Date(sinceMs).toISOString(),
     })),

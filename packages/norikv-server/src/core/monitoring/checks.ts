@@ -106,6 +106,7 @@ const noLeader: Check = ({ replication: { unavailable, lacksContact } }) => {
         `${count(unavailable.length, 'Raft group has', 'Raft groups have')} no majority of ` +
         `${lacksContact ? 'replicas in contact' : 'live replicas'}. ` +
         `The keys of ${count(shards, 'shard')} cannot be read or written.`,
+      summary: 'At least one Raft group has no majority, so its keys cannot be read or written.',
       advice: lacksContact
         ? `${CHECK_CONTACT} Start any nodes that are down.`
         : 'Start the nodes that are down. If they are permanently lost, see norikv recover --help.',
@@ -136,6 +137,7 @@ const underReplicatedGroups: Check = (now, before) => {
       message:
         `${count(underReplicated.length, 'Raft group is', 'Raft groups are')} under-replicated, ` +
         `with fewer than ${wanted} live replicas.`,
+      summary: 'At least one Raft group is under-replicated.',
       advice: allRun ? whileAllRun : whileSomeAreDown,
     },
   ];
@@ -171,6 +173,7 @@ const votersMissing: Check = (now) =>
       subject: `${nodeId} as a voter`,
       isCritical: false,
       message: `${nameOf(nodeId)} is not yet a voter in ${count(missingVoters, 'Raft group')} that this node leads. It is receiving their data.`,
+      summary: `${nameOf(nodeId)} is receiving the data of Raft groups in which it is not yet a voter.`,
       advice: '',
     }));
 

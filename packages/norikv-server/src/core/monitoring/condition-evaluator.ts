@@ -113,10 +113,27 @@ export class ConditionEvaluator {
         ({ condition }) => condition.isCritical || condition.code !== 'NODE_AWAY' || !flapping.has(condition.subject),
       )
       .map(({ condition, sinceMs, lastMs }) => {
-        const { code, message, awayNodes, criticalAfterMs = Number.POSITIVE_INFINITY, plannedMs = 0 } = condition;
+        const {
+          code,
+          subject,
+          message,
+          summary,
+          awayNodes,
+          criticalAfterMs = Number.POSITIVE_INFINITY,
+          plannedMs = 0,
+        } = condition;
         const isCritical = condition.isCritical || lastMs - sinceMs >= criticalAfterMs;
         const advice = isCritical || lastMs - sinceMs >= plannedMs ? condition.advice : '';
-        return { code, isCritical, message, advice, sinceMs: Math.round(sinceMs + this.#wallOffsetMs), awayNodes };
+        return {
+          code,
+          isCritical,
+          message,
+          advice,
+          sinceMs: Math.round(sinceMs + this.#wallOffsetMs),
+          subject,
+          summary,
+          awayNodes,
+        };
       })
       .sort((a, b) => Number(b.isCritical) - Number(a.isCritical) || a.sinceMs - b.sinceMs);
   }

@@ -75,6 +75,8 @@ export interface Condition {
   /** The nodes whose absence it reports or blames. It has ended once they all run, even before the next sample. */
   readonly awayNodes?: readonly string[];
   readonly message: string;
+  /** The message for the history, if that must lack a count which keeps changing. */
+  readonly summary?: string;
   /** What the operator should do. Empty for planned work. */
   readonly advice: string;
 }

@@ -109,7 +109,8 @@ const ruleFor = (event: VizEvent): EventRule | undefined => {
         kind: 'stalled',
         isBad: true,
         ms: event.durationMs,
-        message: ({ count, sumMs }) => `Writes stalled ${times(count)}, for ${seconds(sumMs)} in total.`,
+        message: ({ count, sumMs }) =>
+          `The storage stalled its writes ${times(count)}, for ${seconds(sumMs)} in total.`,
       };
     case 'node.slow_operation':
       return {
@@ -171,10 +172,8 @@ export class EventHistory {
   recordProblems(problems: readonly Problem[], nowMs: number): void {
     const lasting = new Set<string>();
     for (const problem of problems) {
-      const { code, sinceMs, message } = problem;
-      let id = `${code} ${sinceMs}`;
-      // Problems of several groups or nodes can begin with the same sample.
-      while (lasting.has(id)) id += '+';
+      const { code, subject, sinceMs, summary: message = problem.message } = problem;
+      const id = `${code} ${subject} ${sinceMs}`;
       const kept =
         this.#kept.findLast(({ kind }) => kind === id) ??
         this.#add(id, { code, atMs: sinceMs, lastMs: nowMs, isBad: false, message });

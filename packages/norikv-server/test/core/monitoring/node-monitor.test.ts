@@ -397,3 +397,21 @@ test("a disconnected node's report does not speak for its next process", async (
   reachable = [];
   expect(await isReadyAfterPoll()).toBeUndefined();
 });
+
+test('problems that begin together keep their own entries, which have no changing count', () => {
+  const events = new EventHistory();
+  const of = (subject, count) => ({
+    code: 'X',
+    subject,
+    sinceMs: 1,
+    advice: '',
+    message: `${count}`,
+    summary: subject,
+  });
+  events.recordProblems([of('n1', 5), of('n2', 4)], 1000);
+  events.recordProblems([of('n2', 3)], 2000);
+  expect(events.since(0).map(({ message, hasEnded }) => [message, hasEnded])).toEqual([
+    ['n1', true],
+    ['n2', undefined],
+  ]);
+});

@@ -40,9 +40,7 @@ test.each([
     const others = await Promise.all([2, 3].map((number) => cluster.startNode(number, anyPorts)));
     const safeToStop = () =>
       norikv(['status', '--safe-to-stop', 'n1', '--endpoints', others[0].rpc, '--timeout-ms', '2000']);
-    await expect
-      .poll(async () => (await safeToStop()).stderr, WAIT)
-      .toMatch(/n2 is not yet a voter in all.*n3 is not/s);
+    await expect.poll(async () => (await safeToStop()).stderr, WAIT).toMatch(/n2 does not vote in all.*n3 does not/s);
     if (workers === 1) {
       first.signal('SIGSTOP');
       const { stderr } = await safeToStop().finally(() => first.signal('SIGCONT'));

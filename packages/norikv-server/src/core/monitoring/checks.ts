@@ -168,6 +168,8 @@ const replicasBehind: Check = (now, before) =>
 const votersMissing: Check = (now) =>
   now.lags
     .filter((lag) => lag.missingVoters && isAlive(now, lag.nodeId))
+    // A node that is leaving has lost its vote, and receives nothing.
+    .filter((lag) => !now.nodes.some(({ nodeId, leaving }) => nodeId === lag.nodeId && leaving))
     .map(({ nodeId, missingVoters = 0 }) => ({
       code: 'REPLICA_BEHIND',
       subject: `${nodeId} as a voter`,

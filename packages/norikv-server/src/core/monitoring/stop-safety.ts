@@ -64,7 +64,7 @@ export const stopObstacles = (placement: Placement, statuses: MemberStatuses, ho
     }
     for (const { replicas, firstShard } of atRisk) {
       const learners = replicas.filter((id) => !stops(id) && isReady(id) && isLearner(statuses.get(id), firstShard));
-      for (const id of learners.sort()) obstacles.push(`Node ${hostOf(id)} is not yet a voter in all its Raft groups.`);
+      for (const id of learners.sort()) obstacles.push(`Node ${hostOf(id)} does not vote in all its Raft groups.`);
     }
     return [...new Set(obstacles)];
   }

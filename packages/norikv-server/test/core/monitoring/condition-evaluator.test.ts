@@ -312,3 +312,10 @@ test('a node that restarts for a split reports progress, until that takes too lo
   expect(diagnose(10, facts)).toMatchObject([{ code: 'WRITES_REFUSED', isCritical: false, advice: '' }]);
   expect(diagnose(70, facts)).toMatchObject([{ code: 'WRITES_REFUSED', isCritical: true }]);
 });
+
+test('a node that is leaving is not said to await its vote', () => {
+  const lags = [{ nodeId: 'n3', bytes: 0, missingVoters: 2 }];
+  const countIf = (leaving) =>
+    diagnose(10, () => ({ lags, nodes: THREE.nodes.map((node) => ({ ...node, leaving })) })).length;
+  expect([false, true].map(countIf)).toEqual([1, 0]);
+});

@@ -12,7 +12,7 @@ import type { Condition, ProblemCode } from './condition.js';
 import { connectionConditions } from './connection-checks.js';
 import { isBehind, stopAdvice } from './failure-tolerance.js';
 import { type HealthCounters, type HealthInput, isFailure } from './health-input.js';
-import { hostMembers } from './host-status.js';
+import { awayHosts, hostMembers } from './host-status.js';
 import { integrityConditions } from './integrity-checks.js';
 import { leadershipConditions } from './leadership-checks.js';
 import { limitConditions } from './limit-checks.js';
@@ -447,7 +447,7 @@ const CHECKS: readonly Check[] = [
 export const detectConditions = (now: HealthInput, before: HealthInput): Condition[] => {
   const away = now.nodes.filter(({ state }) => state !== 'alive');
   const isRestart = away.length > 0 && away.every(({ state }) => state === 'left');
-  const awayNodes = hostMembers(now.nodes).flatMap(({ nodeId, state }) => (state === 'alive' ? [] : nodeId));
+  const awayNodes = awayHosts(now.nodes);
   return CHECKS.flatMap((check) => check(now, before)).map((condition) => ({
     ...(awayNodes.length > 0 && EFFECTS_OF_OUTAGE.includes(condition.code) && { awayNodes }),
     ...condition,

@@ -35,7 +35,7 @@ export const summarize = (cluster: Cluster): ClusterSummary => {
 
 /** A problem is reported only after a few seconds, so the states of the nodes and groups count too. */
 const troubleOf = ({ nodes, groups, problems }: Cluster): string | undefined => {
-  // A cluster that could use a split, as after it has got a fourth node, works as well as before.
+  // Advice to split reports no fault: the cluster serves with full redundancy.
   const troubles = problems.filter(({ code }) => code !== 'SPLIT_ADVISED');
   if (troubles.length > 0) return troubles.every(isProgress) ? PROGRESS.headline : 'Degraded';
   const [silent, ...more] = nodes.filter(({ state }) => state !== 'alive');

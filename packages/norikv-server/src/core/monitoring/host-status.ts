@@ -154,3 +154,7 @@ export const workerSummaries = ({ workers = [] }: Pick<NodeStatus, 'workers'>): 
       ledGroups: report?.leads ?? 0,
     };
   });
+
+/** The IDs of the nodes that are not alive. */
+export const awayHosts = (members: readonly ClusterMember[]): string[] =>
+  hostMembers(members).flatMap(({ nodeId, state }) => (state === 'alive' ? [] : nodeId));

@@ -5,7 +5,7 @@ import type { NodeReport } from '../../ports/monitoring.js';
 import { ConditionEvaluator } from './condition-evaluator.js';
 import { EventHistory } from './event-history.js';
 import type { HealthInput } from './health-input.js';
-import { hostMembers } from './host-status.js';
+import { awayHosts, hostMembers } from './host-status.js';
 import { stillHolding } from './outdated-reports.js';
 import type { Totals } from './sample-history.js';
 import { SampleHistory } from './sample-history.js';
@@ -88,8 +88,7 @@ export class NodeMonitor {
 
   /** @param nodes the current states, which are newer than those of the last sample */
   problems(nodes: ClusterSnapshot['nodes']): NodeStatus['problems'] {
-    const away = hostMembers(nodes).flatMap(({ nodeId, state }) => (state === 'alive' ? [] : nodeId));
-    return stillHolding(this.#evaluator.problems, away);
+    return stillHolding(this.#evaluator.problems, awayHosts(nodes));
   }
 
   /**

@@ -162,7 +162,7 @@ func (c *carriers) upgrade(offer uint32) {
 			p.forgiveUpgrade()
 			c.open.Store(socket)
 		} else if !isReady && p.upgraded != nil {
-			// This may be a heartbeat. Those come too often for the monitor to send a probe.
+			// The pong may be a heartbeat. Heartbeats come too often for the monitor to send a probe.
 			p.noteUnready()
 		}
 	}

@@ -173,7 +173,7 @@ func encodeJSON(value any) ([]byte, error) {
 		return nil, errors.New(`$ is nil; to store null, pass json.RawMessage("null")`)
 	}
 	text, err := json.Marshal(value)
-	// These are the traces of a struct without exported fields, and of invalid UTF-8.
+	// A struct without exported fields leaves {} in the text, and invalid UTF-8 leaves U+FFFD.
 	if err == nil && !bytes.Contains(text, []byte("{}")) && !bytes.Contains(text, []byte("\ufffd")) {
 		return text, nil
 	}

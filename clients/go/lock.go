@@ -132,7 +132,7 @@ func (l *Lock) start(ctx context.Context, sent instant) error {
 	renewed := make(chan struct{}, 1)
 	go l.renew(renewed)
 	go l.watch(renewed)
-	// This reports the loss even while a renewal hangs.
+	// awaitAge reports the loss even while a renewal hangs.
 	go l.awaitAge(l.validFor())
 	return nil
 }

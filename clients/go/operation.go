@@ -15,7 +15,7 @@ const (
 	// The value of such a row is an encoded request.
 	kindTxn         = 5
 	kindReadOnlyTxn = 6
-	// These exist only inside a transaction, and never appear in a frame.
+	// These kinds exist only inside a transaction, and never appear in a frame.
 	kindIncrement = 128
 	kindTouch     = 129
 )

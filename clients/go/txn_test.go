@@ -30,7 +30,7 @@ func (w *network) serveTxn(request, response string) *norikvpb.OperationFrame {
 	got := new(norikvpb.TxnRequest)
 	w.wantSuccess(proto.Unmarshal(frame.Txns[0], got))
 	if got.Lock != nil {
-		// It is random.
+		// The waiter's ID is random.
 		got.Lock.Waiter = nil
 	}
 	if !strings.Contains(request, "run:") {

@@ -228,7 +228,7 @@ func TestCloseEndsAnUpgradeAtEachStage(t *testing.T) {
 		conn := <-n.requests
 		must(io.WriteString(conn, response))
 		db.Close()
-		// This returns once the client has closed or reset the connection.
+		// The copy returns once the client has closed or reset the connection.
 		io.Copy(io.Discard, conn)
 	}
 }

@@ -37,7 +37,7 @@ final class ClassPathTest {
       Path path = Path.of(entry);
       if (!path.getFileName().toString().startsWith("opentelemetry-")) urls.add(path.toUri().toURL());
     }
-    // It stays open, because the client's thread outlives the test.
+    // The loader stays open, because the client's thread outlives the test.
     var loader = new URLClassLoader(urls.toArray(URL[]::new), ClassLoader.getPlatformClassLoader()) {
       @Override
       public Enumeration<URL> findResources(String name) throws IOException {

@@ -322,7 +322,7 @@ final class ConformanceDriver {
 
   public static void main(String[] addresses) throws IOException, InterruptedException {
     ExecutorService callers = Executors.newCachedThreadPool();
-    // These may end only when their client is closed.
+    // The waiters may end only when their client is closed.
     ExecutorService waiters = Executors.newCachedThreadPool();
     if (addresses.length > 0) {
       // On a busy machine, a new JVM may need more than the default just to load its TLS classes.

@@ -29,7 +29,7 @@ final class RefusalTest {
   private static final Version VERSION = ScriptedNode.VERSION;
   private static final Put PUT = Put.of("a", "1");
 
-  /** These get null in place of each of their objects. Those with a "!" also get an empty first argument. */
+  /** These calls get null in place of each of their objects. A call with a "!" also gets an empty first argument. */
   private static final Map<Class<?>, String> CALLS = Map.ofEntries(
       Map.entry(NoriClient.class, "get! getAsync! getAll getEach put! putAsync! delete! deleteAsync! deletePrefix!"
           + " deleteRange batch batchAsync writeAll update! updateAsync! compute! computeAsync! txn txnAsync increment!"
@@ -48,7 +48,7 @@ final class RefusalTest {
       Map.entry(Txn.class, "check read write"),
       Map.entry(LockRequest.class, "of ttl value timeout"));
 
-  /** These take no condition, prefix or duration. A null cursor selects the first page. */
+  /** These calls take no condition, prefix or duration. A null cursor selects the first page. */
   private static final Set<String> OTHER_CALLS = Set.of("connect", "page", "forEach", "transact", "transactVoid",
       "transactAsync", "transactWithVersions", "transactWithVersionsAsync");
 

@@ -70,7 +70,7 @@ final class RetryTest {
         earlier.join();
       }
       dispatcher.loop.execute(() -> {
-        // Its turn comes 700 ms before its deadline.
+        // The late call's turn comes 700 ms before its deadline.
         dispatcher.nodes.connections.iterator().next().pipeline.add(late, late.deadline - 700 * Time.MS);
         dispatcher.submit(late);
       });

@@ -287,7 +287,7 @@ final class ScriptedNode implements AutoCloseable {
 
     @Override
     public StreamObserver<OperationFrame> pipeline(StreamObserver<ResultFrame> results) {
-      // This sends the response headers, which a real node does at once.
+      // An empty frame sends the response headers, which a real node does at once.
       results.onNext(ResultFrame.getDefaultInstance());
       openStreams.incrementAndGet();
       return new StreamObserver<>() {

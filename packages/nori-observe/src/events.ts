@@ -141,7 +141,7 @@ export type RaftEvent = EventBase &
         readonly groupId: number;
         readonly to: string;
         readonly message: string;
-        /** The receiver was not ready for it, which is usual for a new replica. */
+        /** The receiver was not ready for the snapshot, which is usual for a new replica. */
         readonly isRefused?: boolean;
       }
     | { readonly type: 'raft.snapshot_installed'; readonly groupId: number; readonly index: number }

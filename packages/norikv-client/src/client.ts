@@ -195,7 +195,7 @@ export class NoriClient extends BaseClient implements AsyncDisposable {
   }
 
   /**
-   * Sends a transaction as the protocol has it. `norikv undo` thereby commits several times in one view.
+   * Sends a transaction in the form of the protocol, which lets `norikv undo` commit several times in one view.
    * @internal
    */
   async sendTxn(fields: TxnFields): Promise<TxnResultFields> {

@@ -256,7 +256,7 @@ class Dispatcher:
 
     def receive(self, stream: Stream, frame: Any) -> None:
         """Applies a ``ResultFrame``. Raises if it is malformed."""
-        # This is _changing without its generator, which costs a lone call several percent.
+        # The code below inlines _changing, whose generator costs a lone call several percent.
         ended: list[Call] = []
         try:
             with self._lock:

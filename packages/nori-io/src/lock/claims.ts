@@ -93,7 +93,7 @@ export async function readClaim(claim: string): Promise<FoundLock | DamagedLock 
 export async function removeClaim(claim: string): Promise<void> {
   if (await isDirectory(claim)) {
     await removeIfExists(`${claim}/${RECORD}`);
-    // This fails if another claimant has already replaced the empty directory with its own.
+    // The removal fails if another claimant has already replaced the empty directory with its own.
     await whileBusy(() => fs.promises.rmdir(claim)).catch(() => undefined);
   } else {
     await removeIfExists(claim);

@@ -303,7 +303,7 @@ export class VersionSet {
     this.#open.delete(number);
     // Closing the database also releases tables, which must stay on disk.
     const isObsolete = !this.manifest.state.levels.some((tables) => tables.has(number));
-    // One at a time. Deleting many large files at once would delay WAL writes, which share the thread pool.
+    // One table at a time. Deleting many large files at once would delay WAL writes, which share the thread pool.
     const closing: Promise<void> = this.#lastClosing
       .then(() => table.close())
       .then(() => (isObsolete ? this.keyFiles.delete(table) : undefined))

@@ -87,7 +87,7 @@ export class GroupDriver implements RaftGroup, ScheduledGroup, ApplyListener, Qu
   readonly isCorruption: (error: unknown) => boolean;
   readonly #onHalt: ((error: unknown) => void) | undefined;
   #isLeaderEligible = true;
-  /** It has abdicated because its appends were lost, and no leader has been known since. */
+  /** This replica has abdicated because its appends were lost, and no leader has been known since. */
   hasGivenWay = false;
   #areLeasesSuspended = false;
   failure: RaftError | undefined;

@@ -26,7 +26,7 @@ export interface GroupWrite {
   readonly hardState: HardState | undefined;
   /** Resets the log to start after this entry. The state machine has already installed the snapshot. */
   readonly snapshot: EntryId | undefined;
-  /** These replace any stored entries from the first one's index on. */
+  /** These entries replace any stored entries from the first new index on. */
   readonly entries: readonly Entry[];
 }
 

@@ -371,7 +371,7 @@ export class NodeDriver implements ProposerHost {
     const reservedMs = Math.min(2 * electionTimeoutMs, timeoutMs / 4);
     const deadline = this.waits.deadline({ timeoutMs: timeoutMs - reservedMs });
     this.#checksEnd.abort();
-    // One of the waits is this one.
+    // The wait below counts among the waits.
     const isIdle = (): boolean => this.proposer.isIdle && this.waits.size <= 1;
     await this.waits.until(deadline, isIdle, () => '').catch(() => {});
     await this.#catchUp(deadline).catch(() => {});
@@ -419,7 +419,7 @@ export class NodeDriver implements ProposerHost {
     this.proposer.end(error);
     this.waits.end(error);
     this.#listener.onLeader();
-    // This also leaves the callback of the group or the transport that has reported a failure.
+    // Awaiting also leaves the callback of the group or the transport that has reported a failure.
     await Promise.race([this.#joining, this.#expired]);
     await (this.#raft ?? this.network).close();
   }

@@ -101,7 +101,7 @@ export const runTransact = async <Result>(
       // A commit that the deadline interrupts has an unknown outcome, so stop while the outcome is certain.
       timeLeft(Math.min(4 * commitMs, timeoutMs / 4));
       const sentMs = clock.now();
-      // This replaces the error of a late use of `tx`, which cannot stop a commit that was sent.
+      // The commit's outcome replaces the error of a late use of `tx`, which cannot stop a commit that was sent.
       run.failure = await run.commit();
       commitMs = Math.max(commitMs, clock.now() - sentMs);
     }

@@ -121,7 +121,7 @@ export class Channel implements OperationHolder, ReplacerHost {
   #draining = false;
   readonly #replacer = new Replacer(this);
   #current: PipelineConnection | undefined;
-  /** That of the current connection, while the channel is ready. */
+  /** The current connection's pipeline, while the channel is ready. */
   #pipeline: Pipeline | undefined;
   #timer: ClientTimer | undefined;
   /** Set during the grace period of the first connection. */
@@ -141,7 +141,6 @@ export class Channel implements OperationHolder, ReplacerHost {
   #isReceiving = false;
   #lastError: Error | undefined;
   #nodeId = '';
-  /** That of the connected node, which would reject a whole frame that contains an operation of a later one. */
 
   readonly #owner: ConnectionOwner = {
     onView: (view) => this.onView(view),

@@ -344,7 +344,7 @@ export class Call<Result> implements PendingCall {
         else if (result instanceof Uint8Array) this.#succeed(endpoint, result);
         else {
           report(result);
-          // This may be the late response to a stalled attempt, which the loop no longer waits for.
+          // The result may be the late response to a stalled attempt, which the loop no longer waits for.
           const endsWait = result.code === 'QUORUM_UNAVAILABLE' && this.#inFlight.size === 0 && failover.isHopeless;
           if ((endsWait && this.#ambiguous === 0) || isDefinitive(result.code)) this.#giveUp(result, '');
         }

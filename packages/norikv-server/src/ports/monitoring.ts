@@ -21,9 +21,9 @@ export interface Problem {
   readonly advice: string;
   /** Tells apart the problems of one code. */
   readonly subject?: string;
-  /** The message for the history, if that must lack a count which keeps changing. */
+  /** Replaces `message` in the history, if `message` has a count that keeps changing. */
   readonly summary?: string | undefined;
-  /** The nodes whose absence it reports or blames, if any. */
+  /** The nodes whose absence the problem reports or blames, if any. */
   readonly awayNodes?: readonly string[] | undefined;
 }
 
@@ -262,7 +262,7 @@ export interface ClusterFrame {
 }
 
 export interface ClusterWatch {
-  /** Asks the peers for their reports. A call shortly before {@link since} makes that more current. */
+  /** Asks the peers for their reports. A call shortly before {@link since} makes its result more current. */
   poll(): void;
   /** @param from `next` of an earlier call, to get only newer samples and events; 0 for the whole last hour */
   since(from: number): { readonly next: number; readonly report: ClusterReport };

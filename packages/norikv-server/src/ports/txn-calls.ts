@@ -36,7 +36,7 @@ export interface Inquiry {
 export type Decision = 'running' | 'commit' | 'abort';
 
 export interface Decisions {
-  /** One for each inquiry. */
+  /** One decision for each inquiry. */
   readonly decisions: readonly Decision[];
   /** For each inquiry: the index of its attempt's decision, if that has committed and has the participants' changes. */
   readonly decisionIndexes: readonly (number | undefined)[];

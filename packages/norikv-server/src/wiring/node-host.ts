@@ -49,7 +49,7 @@ export interface NodeHost {
   machineIdleMs?(): number | undefined;
   /**
    * Adds metrics of the process and of the disk that holds `dir`.
-   * @param onSample called every two seconds, and every second while it returns that the node has a problem
+   * @param onSample called every two seconds, and every second while `onSample` reports that the node has a problem
    * @returns a function that stops the sampling
    */
   watchProcess(registry: MetricRegistry, dir: string, onSample: (process: ProcessSample) => boolean): () => void;

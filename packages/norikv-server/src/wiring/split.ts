@@ -61,7 +61,7 @@ const announceCommit = async ({ cluster, opened, clock }: Omit<JoinedNode, 'rout
       () => true,
     );
   for (;;) {
-    // It fails once the node has closed.
+    // The barrier fails once the node has closed.
     await opened.log.readBarrier(META_GROUP);
     if ((await Promise.all((cluster.calls?.reachable() ?? []).map(knows))).every(Boolean)) return;
     await sleepUnref(clock, ANNOUNCE_INTERVAL_MS);

@@ -16,7 +16,10 @@ import type { NodeHost } from './node-host.js';
 
 /** Sampling more often would account for a tenth of an idle node's CPU time. */
 const SAMPLE_INTERVAL_MS = 2000;
-/** While the node reports a problem, so that its end shows within three seconds, even on another node's dashboard. */
+/**
+ * The sampling interval while the node reports a problem, so that the problem's end shows within three seconds, even on
+ * another node's dashboard.
+ */
 const PROBLEM_INTERVAL_MS = 1000;
 
 const cpuTimes = (loopBusyMs: number, processMs: number): CpuTimes => {

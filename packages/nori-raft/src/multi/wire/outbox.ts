@@ -4,7 +4,7 @@ import type { Lane, NodeId, PeerTransport } from '../ports.js';
 import { FrameEncoder } from './frame-encoder.js';
 import type { HeartbeatNumbers } from './frame-format.js';
 
-/** These use the bulk lane, so that heartbeats and votes do not queue behind entries. */
+/** These messages use the bulk lane, so that heartbeats and votes do not queue behind entries. */
 const BULK: ReadonlySet<MessageType> = new Set(['append', 'snapshot', 'propose']);
 /** A frame is sent early at this size, so that it does not occupy the connection for long. */
 const FRAME_BYTES = 256 * 1024;

@@ -22,7 +22,7 @@ import { BEARER_PROTOCOL_PREFIX, WEBSOCKET_PROTOCOL } from '../requests/bearer-t
 
 const BATCH_INTERVAL_MS = 50;
 const STATUS_INTERVAL_MS = 1_000;
-/** The peers are asked this long before a status is sent, so that it has their responses. */
+/** The peers are asked this long before a status is sent, so that the status includes their responses. */
 const POLL_AHEAD_MS = 250;
 /** Clients send only control frames, which have at most 125 bytes. */
 const PAYLOAD_BYTES_MAX = 1_024;

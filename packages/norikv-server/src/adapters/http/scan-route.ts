@@ -168,7 +168,7 @@ const readSnapshot = async (
     );
   }
   if (isFirst && hashTagOf(query.prefix) !== query.prefix) {
-    // This view must serve any key, so one of a single group does only for a single page.
+    // This view must serve any key, so a view of a single group suffices only for a single page.
     const page = await operations.scan({ ...query, openSnapshot: true });
     if (page.view === undefined) return page;
     void operations.abandonView(page.view);

@@ -48,7 +48,7 @@ const refusal = (problem: string, advice: string): PkiError =>
 const edit = async (path: string, change: (bytes: Buffer) => Buffer): Promise<KeyFileChange> => {
   const found = await stat(path).catch(() => undefined);
   if (found?.isFile() === false) throw refusal(`${path} is not a regular file`, 'Name the encryption key file itself.');
-  // This names the fault of a missing or malformed file.
+  // Loading the keys names the fault of a missing or malformed file.
   await loadEncryptionKeys({ file: path });
   const target = await realpath(path);
   const replace = async (): Promise<KeyFileChange> => {

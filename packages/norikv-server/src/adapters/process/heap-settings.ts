@@ -18,7 +18,7 @@ const SMALL_BUDGET_SETTINGS = [
   '--heap-growing-percent=100',
   // The young generation's limit is fixed at process start, but its growth can still be stopped.
   '--semi-space-growth-factor=1',
-  // These apply only to the worker threads, which start later.
+  // These two flags apply only to the worker threads, which start later.
   '--min-semi-space-size=1',
   '--max-semi-space-size=2',
 ];

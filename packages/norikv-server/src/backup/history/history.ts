@@ -180,7 +180,7 @@ class KeyTimeline {
   readonly #gaps: readonly Gap[];
   readonly #visit: (change: KeyChange) => void;
   #passedGaps = 0;
-  /** It may have expired. */
+  /** The key's latest state, which may have expired. */
   #state: KeyState | undefined;
   #lockIndex = 0;
   /** The last write was prepared at the cut, so the watch reports it again. */
@@ -218,7 +218,10 @@ class KeyTimeline {
     }
   }
 
-  /** No watch would report the commit of such a part, so it counts as a later write without its decision. */
+  /**
+   * No watch reports the commit of a part that deletes an absent key. The delete therefore counts as a later write,
+   * even while the decision is unknown.
+   */
   #deletesAbsentKey({ kind, replay, timeMs }: KeyEvent & EventContext): boolean {
     this.#passGaps(replay);
     return kind === 'delete' && liveAt(this.#state, timeMs) === undefined;

@@ -19,7 +19,7 @@ export class LogGapError extends BackupError {
 }
 
 /**
- * Reads the entries that follow a backup, and returns that backup as if it had them. It needs an admin.
+ * Reads the entries that follow a backup, and returns the backup extended by them. The caller must be an admin.
  * @throws LogGapError, or what {@link BackupRun.copy} throws
  */
 export const readLogsAfter = async (

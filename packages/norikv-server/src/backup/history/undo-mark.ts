@@ -32,7 +32,7 @@ const FIRST_SEQUENCE = 7 * 2 ** 50;
 const FIRST_OF_STORED_PLAN = FIRST_SEQUENCE + 2 ** 49;
 
 /**
- * The sequence of a request. Further `whole` or `separate` ones may count up from it.
+ * The sequence of a request. Further `whole` or `separate` requests may count up from this sequence.
  * @param block higher than that of the client's previous sequence, and below 2^19
  */
 export const undoSequence = (block: number, position: Position, setId: number): number =>

@@ -52,7 +52,7 @@ export class WriteRecorder {
   readonly #setsOutside = new Set<number>();
   /** By set ID: a part of each request that has prepared its writes. */
   readonly #partsOfSets = new Map<number, string[]>();
-  /** These have more detail than the parts' own. */
+  /** Each part's writes as its prepare request has them, in more detail than `PreparedPart.writes`. */
   readonly #preparedWrites = new WeakMap<PreparedPart, readonly KeyWrite[]>();
 
   constructor(query: HistoryQuery, scratch: ScratchSpace, events: ExternalSort) {

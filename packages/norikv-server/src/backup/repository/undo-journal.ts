@@ -32,7 +32,7 @@ const nameOf = (number: number): string => `${UNDO_RECORDS}${String(number).padS
  * if its number is free. A command that finds its next number taken has been replaced, and stops.
  */
 export class UndoJournal {
-  /** When a plan last ended with a set of transactions undone in part. {@link unfinished} reads it. */
+  /** When a plan last ended with a set of transactions undone in part. {@link unfinished} loads this time. */
   tornMs: number | undefined;
   readonly #store: ObjectStore;
   readonly #keys: JournalKeys;

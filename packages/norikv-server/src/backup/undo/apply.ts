@@ -42,7 +42,7 @@ export interface UndoTarget {
   /** Whether the key has been written between the plan and the last catch-up. */
   hasChanged(write: ConditionalWrite): boolean;
   /**
-   * Atomic. It is rejected unless the cluster can prove that no key has been written since the last catch-up began.
+   * Writes atomically, and only if the cluster can prove that no key has been written since the last catch-up began.
    * `mismatch` is the position of a key with another version. All requests in flight must have the same mark.
    */
   write(
@@ -167,7 +167,7 @@ export class UndoRun {
     }
   }
 
-  /** Resolves to the errors. Only the requests that have failed with one stay in doubt. */
+  /** Resolves to the errors. Only the requests that have failed with an error stay in doubt. */
   async #sendUntilDecided(requests: readonly Request[]): Promise<unknown[]> {
     const errors: unknown[] = [];
     const fail = (error: unknown): never[] => {

@@ -36,7 +36,7 @@ class RemoteCheck {
   readonly #results: GroupCheck[] = [];
   /** Undefined until a node has sent its plan. */
   #remaining: Set<number> | undefined;
-  /** That of the first plan. 0 until then. */
+  /** The `groupCount` of the first plan, or 0 until a plan arrives. */
   #groupCount = 0;
   /** Why the last node that had begun the check did not complete it. */
   #interruption = '';

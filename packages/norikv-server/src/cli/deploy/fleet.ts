@@ -77,7 +77,7 @@ export const withFleet = async <T>(options: FleetOptions, work: (fleet: Fleet) =
   const machines = [] as Machine[];
   const problems = [] as string[];
   try {
-    // One at a time, because ssh and sudo may ask questions.
+    // One machine at a time, because ssh and sudo may ask questions.
     for (const folder of chosen) {
       try {
         machines.push(await Machine.open(ssh, folder));

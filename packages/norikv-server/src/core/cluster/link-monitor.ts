@@ -162,7 +162,7 @@ export class LinkMonitor {
     return [...this.#peers].some(([id, { unlinkedRounds }]) => unlinkedRounds > 0 && this.isPresent(id));
   }
 
-  /** Such a member is not expected to lead, or to name the leader. */
+  /** An unresponsive member is not expected to lead, or to name the leader. */
   isUnresponsive(nodeId: string): boolean {
     return (this.#peers.get(nodeId)?.unlinkedRounds ?? 0) >= FAILOVER_MS / ROUND_MS;
   }

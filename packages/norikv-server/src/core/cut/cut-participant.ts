@@ -80,7 +80,8 @@ export class CutParticipant {
   }
 
   #locate(start: readonly GroupId[]): LogEnd[] {
-    // This creates the replica if this node is the expected leader. The coordinator asks again until there is one.
+    // `awaitLeader` creates the replica if this node is the expected leader. The coordinator asks again until the group
+    // has a leader.
     for (const group of start) this.#log.awaitLeader(group)?.catch(() => {});
     return this.#ends();
   }

@@ -193,7 +193,7 @@ export class ClusterWatcher implements ClusterWatch {
     const reachable = new Set(peers?.reachable());
     for (const [nodeId, known] of this.#known) {
       if (!nodes.some((node) => node.nodeId === nodeId)) this.#known.delete(nodeId);
-      // The next connection may lead to a new process, for which the report does not speak.
+      // The next connection may lead to a new process, which the last report does not describe.
       else if (nodeId !== own && !reachable.has(nodeId)) known.respondedMs = Number.NEGATIVE_INFINITY;
     }
     for (const { nodeId } of nodes) {

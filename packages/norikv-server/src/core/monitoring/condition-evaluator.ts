@@ -13,7 +13,7 @@ const SAMPLE_INTERVAL_MS = 1000;
 const PENDING_MS = FAILOVER_MS;
 /** A condition that returns within this time is reported again at once. */
 const REMEMBERED_MS = 15_000;
-/** These are rates over the window, so they must also hold since the previous sample. */
+/** These problems are rates over the window, so they must also hold since the previous sample. */
 const RATES: readonly ProblemCode[] = ['DISK_SLOW', 'WRITES_STALL', 'OVERLOADED', 'SHARD_HOT', 'REQUESTS_FAIL'];
 /** A node is flapping if it became unreachable this many times within `FLAPS_MS`. */
 const FLAPS = 3;

@@ -72,10 +72,13 @@ export interface Condition {
   readonly criticalAfterMs?: number;
   /** For this long, the condition is the expected effect of planned work, and gets no advice. */
   readonly plannedMs?: number;
-  /** The nodes whose absence it reports or blames. It has ended once they all run, even before the next sample. */
+  /**
+   * The nodes whose absence the condition reports or blames. The condition has ended once all these nodes run, even
+   * before the next sample.
+   */
   readonly awayNodes?: readonly string[];
   readonly message: string;
-  /** The message for the history, if that must lack a count which keeps changing. */
+  /** Replaces `message` in the history, if `message` has a count that keeps changing. */
   readonly summary?: string;
   /** What the operator should do. Empty for planned work. */
   readonly advice: string;

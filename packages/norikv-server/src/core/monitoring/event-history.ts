@@ -36,7 +36,7 @@ interface EventRule {
 interface Entry extends Tally {
   readonly kind: string;
   groups?: Set<number>;
-  /** Of a problem: 0 for progress, 1 for a warning, 2 if it is critical. The highest so far. */
+  /** A problem's highest severity so far: 0 for progress, 1 for a warning, 2 for a critical problem. */
   severity?: number;
   /** When a problem was first missing. */
   endedMs?: number | undefined;

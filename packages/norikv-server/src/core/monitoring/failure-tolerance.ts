@@ -65,7 +65,10 @@ export const failureTolerance = (facts: ToleranceFacts): number => {
   return Number.isFinite(least) ? Math.max(-1, least) : -1;
 };
 
-/** The groups with a local replica that have too many, or in which not all planned replicas vote yet, or others still do. */
+/**
+ * The groups with a local replica that have too many replicas, or whose voters are not yet exactly the planned
+ * replicas.
+ */
 export const pendingGroups = (facts: ToleranceFacts): GroupId[] =>
   [...facts.state.groupIds()].filter((group) => {
     const { replicas, initialReplicas } = facts.state.descriptorOf(group)!;

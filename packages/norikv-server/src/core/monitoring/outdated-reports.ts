@@ -1,7 +1,7 @@
 // A node's problems are from its last sample, and its report is from the last poll. The cluster map is newer.
 import type { ClusterNode, Problem } from '../../ports/monitoring.js';
 
-/** Omits the problems that blame the absence of nodes, if none of those is away any more. */
+/** Omits the problems that blame the absence of nodes, if none of those nodes is away any more. */
 export const stillHolding = (problems: readonly Problem[], away: readonly string[]): Problem[] =>
   problems.filter(({ awayNodes }) => awayNodes?.some((nodeId) => away.includes(nodeId)) ?? true);
 

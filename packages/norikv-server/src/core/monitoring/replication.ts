@@ -13,7 +13,7 @@ const liveReplicas = (nodes: readonly { readonly state: string }[], replicas: re
 export interface ObservedGroup extends ClusterGroup {
   /** The replicas that are in contact, if they are fewer than those that gossip reports alive. */
   readonly copies?: number;
-  /** The position in `nodes` of the replica that a move is filling. It is no copy yet. */
+  /** The position in `nodes` of the replica that a move is filling. That replica is not yet a copy. */
   readonly filling?: number;
 }
 

@@ -4,7 +4,7 @@ import { type HostId, hostOf, type MemberId, mainWorkerOf, onHostOf } from '../.
 import type { ClusterMember, NodeReport, Problem } from '../../ports/monitoring.js';
 import { withNodeId } from './merge.js';
 
-/** Each leading worker reports each lagging one. */
+/** Each leading worker reports each lagging worker. */
 const REPORTS_MAX = 2;
 
 interface Placement {

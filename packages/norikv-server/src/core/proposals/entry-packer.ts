@@ -198,9 +198,9 @@ const decisionBytesMax = ({ layout: { checks, reads, writes }, votes }: DecideSt
 
 /** What a proposal takes up in an entry. Keys are fingerprints, whose rare collision only begins another entry. */
 interface Footprint {
-  /** The keys that it writes, or whose exclusive locks it takes or ends. */
+  /** The keys that the proposal writes, or whose exclusive locks it takes or ends. */
   readonly writes: readonly number[];
-  /** The keys that it checks or reads, or whose shared locks it ends. */
+  /** The keys that the proposal checks or reads, or whose shared locks it ends. */
   readonly observes: readonly number[];
   /** What it adds to the entry, to the memory of the apply, or to the changes that a watch must send at once. */
   readonly bytes: number;

@@ -45,7 +45,7 @@ interface Attempt {
   readonly groups: readonly GroupId[];
   /** By group: the time by which to judge expiry, if a group's only voter had no disk space to commit it. */
   readonly uncommittedMs: Map<GroupId, number>;
-  /** These end its freeze, and let range validations begin again. */
+  /** These functions end the attempt's freeze, and let range validations begin again. */
   readonly undo: (() => void)[];
   isOver: boolean;
   /** Resolves with whether there was something to prepare. */

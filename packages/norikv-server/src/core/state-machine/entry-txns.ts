@@ -76,7 +76,7 @@ export class EntryTxns implements TxnState {
     const written = new Set(writes.map(({ key }) => keyText(key)));
     try {
       const unwritten = keys.filter((key) => !written.has(key) && !shared?.has(key)).map(keyBytes);
-      // An old entry format also locks a key like that if the part only checks it.
+      // An old entry format also takes a write lock on a key that the part only checks.
       return unwritten.filter((key) => this.get(key) === undefined);
     } catch {
       // The lookup of expiries reports the damage.

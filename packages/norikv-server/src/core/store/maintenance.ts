@@ -86,7 +86,7 @@ export class Maintenance {
     clocks.advanceAll();
     this.#reportClockLag();
     if (storage.isFull || log.refusal !== undefined) {
-      // This also drops the log that flushes have made unnecessary since the disk filled.
+      // Releasing the ballast also drops the log that flushes have made unnecessary since the disk filled.
       log.releaseBallast();
       this.#deps.onDiskFull();
     }

@@ -70,7 +70,7 @@ export class ChangeStream implements Subscriber, QueuedReader {
   readonly parts: boolean;
   readonly groups: readonly GroupId[];
   readonly holder: Holder;
-  /** One for each group. Undefined until its first confirmation. */
+  /** One position for each group. Undefined until the group's first confirmation. */
   readonly positions: (TimedPosition | undefined)[];
   /** Why the stream cannot continue. */
   error: NodeError | undefined;

@@ -28,7 +28,7 @@ export interface Topology {
 
 export const DEFAULT_TOPOLOGY: Topology = { revision: 0, leaderZones: [], lowering: new Map() };
 
-/** Each names the revision that its proposer saw, so that a delayed duplicate cannot undo a later choice. */
+/** Each command names the revision that its proposer saw, so that a delayed duplicate cannot undo a later choice. */
 export type TopologyCommand =
   | {
       readonly type: 'set-replicas';

@@ -21,7 +21,7 @@ export interface EffectRecord {
   readonly timeMs: number;
   /** A bitmap over the writes of all requests: those without effect. Bits beyond its end are 0. */
   readonly skipped: Uint8Array;
-  /** One for each such write that is not skipped, in order. */
+  /** One effect for each write that needs a {@link ComputedEffect} and is not skipped, in order. */
   readonly computed: readonly ComputedEffect[];
   /** The keys that the entry has found expired, before its writes. Absent if there are none. */
   readonly expired?: readonly ExpiredKey[];

@@ -370,7 +370,7 @@ final class WatchStream {
       // gRPC would delay the next call on this channel with a backoff of its own.
       channel.isRetired = true;
       var lost = NoriException.ofTransport(failure);
-      // This covers a clean end of the stream, and a reset or a truncated response.
+      // INTERNAL covers a clean end of the stream, and a reset or a truncated response.
       return lost.code() == Code.INTERNAL ? lost.as(Code.UNAVAILABLE, "The stream ended: " + lost.getMessage()) : lost;
     }
   }

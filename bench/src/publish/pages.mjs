@@ -33,6 +33,7 @@ const NAMES = {
   ...STORES,
   one: 'One worker',
   warm: 'Warm',
+  reference: 'Reference',
   plaintext: 'Not encrypted',
   uncompressed: 'Not compressed',
   undelayed: 'Page cache',

@@ -44,6 +44,10 @@ const replacingRows = (end, what) => [
   ),
 ];
 
+/** @type {(workload: string, what: string, figure: string) => Row} */
+const featureRow = (workload, what, figure) =>
+  row(`feature-${workload}`, what, from('features', workload, figure), cost(fineMilliseconds));
+
 /** @type {Record<string, { peers: string[], rows: Row[] }>} */
 export const TABLES = {
   cluster: {
@@ -56,6 +60,7 @@ export const TABLES = {
       row('get-1', 'get, one caller: median latency', from('everyday', 'get-1', 'p50Ms'), cost(fineMilliseconds)),
       row('get-64', 'linearizable gets, 64 callers', from('everyday', 'get-64')),
       row('get-512', 'linearizable gets, 512 callers', from('everyday', 'get-512')),
+      row('lease-512', 'lease gets, 512 callers', from('everyday', 'lease-512')),
       row('stale-512', 'stale gets, 512 callers', from('everyday', 'stale-512')),
       row('failover', 'failover: longest write gap', from('failover', 'kill', 'putGapS'), cost(seconds)),
       row('freeze', 'frozen leader: longest write gap', from('failover', 'freeze', 'putGapS'), cost(seconds)),
@@ -155,6 +160,30 @@ export const TABLES = {
       row('grpc-get', 'one node: gets without an SDK', from('grpc', 'go-get-64')),
     ],
   },
+  starts: {
+    peers: ['reference'],
+    rows: [
+      featureRow('start-node', 'Node.js client: import, connect and get', 'ms'),
+      featureRow('start-web', 'web client: import, connect and get', 'ms'),
+      featureRow('get-cli', '`norikv get`', 'small'),
+      featureRow('start-server', 'an empty node, until it is ready', 'ms'),
+      featureRow('start-test-cluster', 'a test cluster of one node: start and close', 'ms'),
+    ],
+  },
+  features: {
+    peers: ['reference'],
+    rows: [
+      featureRow('get-rest', 'REST: get', 'small'),
+      featureRow('get-web', 'web client: get', 'small'),
+      featureRow('transact-go', 'Go: a callback transaction', 'small'),
+      featureRow('scan-rest', 'REST: scan of 20,000 keys', 'large'),
+      featureRow('scan-python', 'Python: scan of 20,000 keys', 'large'),
+      featureRow('initial-state-java', 'Java: a watch with an initial state of 20,000 keys', 'large'),
+      featureRow('export-cli', '`norikv export` of 20,000 keys', 'large'),
+      featureRow('import-cli', '`norikv import` of 20,000 keys', 'large'),
+      featureRow('backup-cli', '`norikv backup` of 20,000 keys', 'large'),
+    ],
+  },
   workers: {
     peers: ['one'],
     rows: ['put', 'get', 'scan'].flatMap((name) => [
@@ -175,6 +204,7 @@ export const TABLES = {
       row('lsm-sync', 'synchronous gets', from('storage', 'get-sync')),
       row('lsm-await', 'awaited gets, one at a time', from('storage', 'get-awaited')),
       row('lsm-iterate', 'full scan in key order', from('storage', 'iterate')),
+      row('lsm-queue', 'a queue: take the first key and delete it', from('storage', 'queue')),
       row('lsm-load', 'load of 10 million random keys', from('storage', 'load', 'putsPerSecond')),
       row('lsm-lag', 'event loop lag in a load: p99.9', from('storage', 'load', 'loopP999'), cost(milliseconds)),
       row('lsm-cold', 'gets in 10 million keys', from('storage', 'load', 'getsPerSecond')),

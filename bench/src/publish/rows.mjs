@@ -46,7 +46,7 @@ const replacingRows = (end, what) => [
 
 /** @type {(workload: string, what: string, figure: string) => Row} */
 const featureRow = (workload, what, figure) =>
-  row(`feature-${workload}`, what, from('features', workload, figure), cost(fineMilliseconds));
+  row(`feature-${workload}-${figure}`, what, from('features', workload, figure), cost(fineMilliseconds));
 
 /** @type {Record<string, { peers: string[], rows: Row[] }>} */
 export const TABLES = {
@@ -178,9 +178,12 @@ export const TABLES = {
       featureRow('transact-go', 'Go: a callback transaction', 'small'),
       featureRow('scan-rest', 'REST: scan of 20,000 keys', 'large'),
       featureRow('scan-python', 'Python: scan of 20,000 keys', 'large'),
+      featureRow('initial-state-java', 'Java: a watch with an initial state of 400 keys', 'small'),
       featureRow('initial-state-java', 'Java: a watch with an initial state of 20,000 keys', 'large'),
+      featureRow('export-cli', '`norikv export` of 400 keys', 'small'),
       featureRow('export-cli', '`norikv export` of 20,000 keys', 'large'),
       featureRow('import-cli', '`norikv import` of 20,000 keys', 'large'),
+      featureRow('backup-cli', '`norikv backup` of 400 keys', 'small'),
       featureRow('backup-cli', '`norikv backup` of 20,000 keys', 'large'),
     ],
   },

@@ -42,14 +42,18 @@ const SDKS = tests('sdks', 'sdks', 'alone');
 /** @type {(tiers: string) => Step[]} */
 const clusters = (tiers) => [tests('alone', tiers), tests('side-by-side', tiers)];
 
-/** @type {(upgrade: 'always' | 'off', files: string) => Step} Repeats tests on one carrier of the SDKs' pipelines. */
+/**
+ * Repeats tests, in their short form, on one carrier of the SDKs' pipelines. By default, short scenarios stay on gRPC,
+ * and heavy loads leave it.
+ * @type {(upgrade: 'always' | 'off', files: string) => Step}
+ */
 const onCarrier = (upgrade, files) =>
   step(`pipeline-upgrade-${upgrade}`, 'tests', `vitest run ${files}`, {
     NORI_TIERS: 'e2e,sdks,release',
     NORI_CLIENTS: 'node,go,java,python',
     NORI_PIPELINE_UPGRADE: upgrade,
-    // To save time, the nemesis runs only its default layout here.
-    ...(upgrade === 'off' && { NORI_LONG: '' }),
+    NORI_LONG: '',
+    NORI_SOAK: '',
   });
 
 /**
@@ -89,20 +93,25 @@ export const SUITES = {
       { ...tests('per-core', 'release'), after: LANGUAGES.name },
       background(tests('background', 'integration,release')),
       ...clusters('e2e,sdks,release'),
-      // By default, short scenarios stay on gRPC, and heavy loads leave it.
-      onCarrier('always', 'clients/conformance clients/balancers'),
-      onCarrier('off', 'clients/overload nemesis.e2e'),
+      onCarrier('always', 'clients/conformance'),
     ],
   },
   soak: {
     env: { NORI_LONG: '1', NORI_SOAK: '1' },
-    steps: [BUILD, tests('per-core', 'soak'), background(tests('background', 'soak')), ...clusters('soak')],
+    steps: [
+      BUILD,
+      tests('per-core', 'soak'),
+      background(tests('background', 'soak')),
+      ...clusters('soak'),
+      onCarrier('always', 'clients/balancers'),
+      onCarrier('off', 'clients/overload nemesis.e2e'),
+    ],
   },
 };
 
 /** @type {(steps: readonly Step[], args: readonly string[]) => Step[]} Only the build, and the tests that `args` select. */
 export const selectionOf = (steps, args) => {
-  const tiers = new Set(steps.flatMap(({ env }) => env?.NORI_TIERS?.split(',') ?? []));
+  const tiers = new Set(steps.flatMap(({ env }) => (env?.NORI_LANE === undefined ? [] : env.NORI_TIERS.split(','))));
   const selected = tests('selection', [...tiers].join(), '');
   return [...steps.filter(({ kind }) => kind === 'build'), { ...selected, command: [...selected.command, ...args] }];
 };

@@ -3,6 +3,7 @@
 import { randomBytes } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
+import { IS_SOAK } from '../../packages/nori-testkit/src/index.js';
 import { MANY_GROUPS, NO_BALLAST, ServerCluster } from '../../packages/norikv-server/test/cluster/server-cluster.js';
 import { root } from '../support/workspace.js';
 import { pipelinedSdks, TASK_TIMEOUT_MS } from './clients.js';
@@ -50,10 +51,9 @@ const startDriver = (command: readonly string[]): Driver => {
   return driver;
 };
 
-describe.each([
-  ['the default Raft group', []],
-  ['24 Raft groups', MANY_GROUPS],
-])('with %s', (_, layout) => {
+const LAYOUTS = [['the default Raft group', []], ...(IS_SOAK ? [['24 Raft groups', MANY_GROUPS]] : [])];
+
+describe.each(LAYOUTS)('with %s', (_, layout) => {
   let cluster: ServerCluster;
   beforeAll(async () => {
     cluster = await ServerCluster.start({ nodes: 3, plain: true, args: [...SMALL, ...layout] });

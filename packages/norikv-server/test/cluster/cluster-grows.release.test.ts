@@ -1,10 +1,10 @@
 // A single node grows into a replicated cluster and is then decommissioned, so nothing depends on the first node. With
-// NORI_LONG=1 the test also waits for full replication, and decommissions a dead node and one of two nodes. Another
-// cluster grows to nine nodes under injected faults, and splits its Raft group.
+// NORI_LONG=1 the test also waits for full replication, and decommissions a dead node and one of two nodes. In the
+// soak, another cluster grows to nine nodes under injected faults, and splits its Raft group.
 import { once } from 'node:events';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { IS_LONG, Rng, seedFromEnv } from 'nori-testkit';
+import { IS_LONG, IS_SOAK, Rng, seedFromEnv } from 'nori-testkit';
 import { NoriClient } from 'norikv-client';
 import { beforeEach, expect, onTestFinished, test } from 'vitest';
 import { skipping } from '../../../../test/support/prerequisites.js';
@@ -148,93 +148,102 @@ test.skipIf(skipping(!IS_LONG, 'set NORI_LONG=1'))(
   },
 );
 
-test('a default cluster grows to nine nodes and splits under faults, and its continuous backup restores', {
-  timeout: 6 * TIMEOUT_MS,
-}, async () => {
-  cluster = await ServerCluster.create({ nodes: 9, clientProxies: true, args: NO_BALLAST });
-  const [env, all, backups] = [cluster.commandEnv, cluster.numbers, join(cluster.dir, 'backups')];
-  const run = async (...words: string[]): Promise<string> => {
-    const { code, text, stderr } = await norikv(words, { env });
-    expect(code, stderr).toBe(0);
-    return text;
-  };
-  cluster.numbers = [1];
-  await cluster.startNode(1);
-  const follower = launch(['backup', backups, '--follow', '--interval-s', '2', '-o', 'json'], env);
-  onTestFinished(() => void follower.kill('SIGKILL'));
-  let followed = '';
-  for (const stream of [follower.stdout, follower.stderr]) stream.on('data', (chunk) => (followed += chunk));
-  const followerExit = once(follower, 'exit');
-  // It exits if no node responds at its start.
-  await expect.poll(() => followed, { timeout: TIMEOUT_MS }).toContain('"id":"b1"');
-
-  const [seed, startMs, events] = [seedFromEnv(), performance.now(), []];
-  const rng = new Rng(seed);
-  const log = (what: string): void => {
-    events.push(`${Math.round(performance.now() - startMs)} ms: ${what}`);
-    if (process.env.NORI_VERBOSE !== undefined) process.stdout.write(`${events.at(-1)}\n`);
-  };
-  const underFaults = async (work: Promise<unknown>, kinds?): Promise<void> => {
-    let isDone = false;
-    const faults = async (): Promise<void> => {
-      while (!isDone) await runNemesis(cluster, rng, performance.now() + 1000, log, kinds);
+test.runIf(IS_SOAK)(
+  'a default cluster grows to nine nodes and splits under faults, and its continuous backup restores',
+  {
+    timeout: 6 * TIMEOUT_MS,
+  },
+  async () => {
+    cluster = await ServerCluster.create({ nodes: 9, clientProxies: true, args: NO_BALLAST });
+    const [env, all, backups] = [cluster.commandEnv, cluster.numbers, join(cluster.dir, 'backups')];
+    const run = async (...words: string[]): Promise<string> => {
+      const { code, text, stderr } = await norikv(words, { env });
+      expect(code, stderr).toBe(0);
+      return text;
     };
-    await Promise.all([work.finally(() => (isDone = true)), faults()]);
-    await cluster.heal();
-    await cluster.resetClocks();
-  };
-  const grow = async (count: number, kinds?): Promise<void> => {
-    const { numbers } = cluster;
-    const joining = all.slice(numbers.length, count).map((number) => cluster.startNode(number, { join: numbers }));
-    await underFaults(Promise.all(joining), kinds);
-    cluster.numbers = all.slice(0, count);
-  };
-  const holders = async (): Promise<number> => new Set((await cluster.view(1)).replicas).size;
-  const split = async (): Promise<void> => {
-    // It refuses while a replica is down.
-    await until('the split is done', async () => (await norikv(['split'], { env })).code === 0);
-    log('the split is done');
-    await until('all nodes have replicas', async () => (await holders()) === all.length);
-  };
-  const round = (name: string, kinds, steps): Promise<void> => {
-    const parts = kinds.map((Kind) => new Kind(cluster, rng.fork(), name));
-    return runRound({ cluster, parts, steps, phaseMs: 2 * TIMEOUT_MS, log }).catch((cause) => {
-      throw new Error(`NORI_SEED=${seed}\n${events.join('\n')}\n${cause.message}\n${cluster.logs()}`, { cause });
+    cluster.numbers = [1];
+    await cluster.startNode(1);
+    const follower = launch(['backup', backups, '--follow', '--interval-s', '2', '-o', 'json'], env);
+    onTestFinished(() => void follower.kill('SIGKILL'));
+    let followed = '';
+    for (const stream of [follower.stdout, follower.stderr]) stream.on('data', (chunk) => (followed += chunk));
+    const followerExit = once(follower, 'exit');
+    // It exits if no node responds at its start.
+    await expect.poll(() => followed, { timeout: TIMEOUT_MS }).toContain('"id":"b1"');
+
+    const [seed, startMs, events] = [seedFromEnv(), performance.now(), []];
+    const rng = new Rng(seed);
+    const log = (what: string): void => {
+      events.push(`${Math.round(performance.now() - startMs)} ms: ${what}`);
+      if (process.env.NORI_VERBOSE !== undefined) process.stdout.write(`${events.at(-1)}\n`);
+    };
+    const underFaults = async (work: Promise<unknown>, kinds?): Promise<void> => {
+      let isDone = false;
+      const faults = async (): Promise<void> => {
+        while (!isDone) await runNemesis(cluster, rng, performance.now() + 1000, log, kinds);
+      };
+      await Promise.all([work.finally(() => (isDone = true)), faults()]);
+      await cluster.heal();
+      await cluster.resetClocks();
+    };
+    const grow = async (count: number, kinds?): Promise<void> => {
+      const { numbers } = cluster;
+      const joining = all.slice(numbers.length, count).map((number) => cluster.startNode(number, { join: numbers }));
+      await underFaults(Promise.all(joining), kinds);
+      cluster.numbers = all.slice(0, count);
+    };
+    const holders = async (): Promise<number> => new Set((await cluster.view(1)).replicas).size;
+    const split = async (): Promise<void> => {
+      // It refuses while a replica is down.
+      await until('the split is done', async () => (await norikv(['split'], { env })).code === 0);
+      log('the split is done');
+      await until('all nodes have replicas', async () => (await holders()) === all.length);
+    };
+    const round = (name: string, kinds, steps): Promise<void> => {
+      const parts = kinds.map((Kind) => new Kind(cluster, rng.fork(), name));
+      return runRound({ cluster, parts, steps, phaseMs: 2 * TIMEOUT_MS, log }).catch((cause) => {
+        throw new Error(`NORI_SEED=${seed}\n${events.join('\n')}\n${cause.message}\n${cluster.logs()}`, { cause });
+      });
+    };
+    const parts = [Load, Transfers, FencedLock];
+    // A watch that the faults delay does not outlast the split, and neither does the order of its changes.
+    await round('one group', [...parts, WatchedKeys, WholeTransactions], {
+      'three nodes': () => grow(3, [[killed], [responsesLost]]),
+      'nine nodes': () => grow(9),
     });
-  };
-  const parts = [Load, Transfers, FencedLock];
-  // A watch that the faults delay does not outlast the split, and neither does the order of its changes.
-  await round('one group', [...parts, WatchedKeys, WholeTransactions], {
-    'three nodes': () => grow(3, [[killed], [responsesLost]]),
-    'nine nodes': () => grow(9),
-  });
-  await round('split', parts, { split: () => underFaults(split()) });
+    await round('split', parts, { split: () => underFaults(split()) });
 
-  const rowsOf = (text: string): string[] =>
-    text
-      .split('\n')
-      .filter((row) => !row.includes('expiresAtMs'))
-      .sort();
-  const expected = rowsOf(await run('export'));
-  await run('put', 'last', '');
-  expect(follower.exitCode, followed).toBeNull();
-  await until('the backup is current', async () => (await run('export', '--from', backups, '--prefix', 'last')) !== '');
-  follower.kill('SIGTERM');
-  expect(await followerExit, followed).toEqual([0, null]);
-  await Promise.all(all.map((number) => cluster.kill(number)));
-  await run('verify', backups);
+    const rowsOf = (text: string): string[] =>
+      text
+        .split('\n')
+        .filter((row) => !row.includes('expiresAtMs'))
+        .sort();
+    const expected = rowsOf(await run('export'));
+    await run('put', 'last', '');
+    expect(follower.exitCode, followed).toBeNull();
+    await until(
+      'the backup is current',
+      async () => (await run('export', '--from', backups, '--prefix', 'last')) !== '',
+    );
+    follower.kill('SIGTERM');
+    expect(await followerExit, followed).toEqual([0, null]);
+    await Promise.all(all.map((number) => cluster.kill(number)));
+    await run('verify', backups);
 
-  const restored = join(cluster.dir, 'restored');
-  expect(JSON.parse(await run('restore', backups, '--data-dir', restored, '-o', 'json'))).toMatchObject({ groups: 27 });
-  const node = await NodeProcess.start(restored, NO_BALLAST);
-  onTestFinished(() => node.kill());
-  await run('delete', 'last', '--endpoints', node.rpc);
-  expect(rowsOf(await run('export', '--endpoints', node.rpc))).toEqual(expected);
-  // The last backup of the one group.
-  const [, first] = /"id":"b(\d+)".*"split":27/.exec(followed);
-  const early = ['restore', backups, '--at', `b${first - 1}`];
-  const planFile = join(cluster.dir, 'plan.json');
-  writeFileSync(planFile, await run(...early, '--members', 'a:1,b:1,c:1,d:1'));
-  const share = ['--plan', planFile, '--node-id', 'a', '--data-dir', join(cluster.dir, 'a'), '-o', 'json'];
-  expect(JSON.parse(await run('restore', backups, ...share))).toMatchObject({ backupGroups: 1, groups: 24 });
-});
+    const restored = join(cluster.dir, 'restored');
+    expect(JSON.parse(await run('restore', backups, '--data-dir', restored, '-o', 'json'))).toMatchObject({
+      groups: 27,
+    });
+    const node = await NodeProcess.start(restored, NO_BALLAST);
+    onTestFinished(() => node.kill());
+    await run('delete', 'last', '--endpoints', node.rpc);
+    expect(rowsOf(await run('export', '--endpoints', node.rpc))).toEqual(expected);
+    // The last backup of the one group.
+    const [, first] = /"id":"b(\d+)".*"split":27/.exec(followed);
+    const early = ['restore', backups, '--at', `b${first - 1}`];
+    const planFile = join(cluster.dir, 'plan.json');
+    writeFileSync(planFile, await run(...early, '--members', 'a:1,b:1,c:1,d:1'));
+    const share = ['--plan', planFile, '--node-id', 'a', '--data-dir', join(cluster.dir, 'a'), '-o', 'json'];
+    expect(JSON.parse(await run('restore', backups, ...share))).toMatchObject({ backupGroups: 1, groups: 24 });
+  },
+);

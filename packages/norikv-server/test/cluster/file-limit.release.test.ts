@@ -1,6 +1,7 @@
 // Three nodes with TLS. The first has two workers and few open files, and idle connections fill all its ports.
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { IS_SOAK } from 'nori-testkit';
 import { NoriClient } from 'norikv-client';
 import { expect, onTestFinished, test } from 'vitest';
 import { norikv } from '../cli/norikv.js';
@@ -21,7 +22,7 @@ import { fetchText } from './worker-nodes.js';
 
 const IDS = ['n1', 'n2', 'n3'];
 
-test.skipIf(process.platform !== 'linux').each(['spread', 'auto'])(
+test.skipIf(process.platform !== 'linux').each(IS_SOAK ? ['spread', 'auto'] : ['auto'])(
   'a node whose ports are all full keeps replicating, with leader-placement %s',
   async (placement) => {
     const common = [

@@ -1,4 +1,4 @@
-import { IS_LONG, Rng, seedFromEnv } from 'nori-testkit';
+import { IS_LONG, IS_SOAK, Rng, seedFromEnv } from 'nori-testkit';
 import { afterEach, expect, test } from 'vitest';
 import { norikv } from '../cli/norikv.js';
 import { buildChecked } from './checked-build.js';
@@ -175,7 +175,7 @@ test.each(CASES)(
   },
 );
 
-test.runIf(IS_LONG && RELEASE === undefined)(
+test.runIf(IS_SOAK && RELEASE === undefined)(
   'five replicas keep the same guarantees, and serve, while two nodes fail at once',
   { timeout: 600_000 },
   async () => {

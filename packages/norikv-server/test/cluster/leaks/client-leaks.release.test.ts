@@ -1,5 +1,5 @@
 // Neither a node nor the SDK keeps anything for a connection or a call that has ended.
-import { IS_LONG } from 'nori-testkit';
+import { IS_SOAK } from 'nori-testkit';
 import { onTestFinished, test } from 'vitest';
 import { ServerCluster } from '../server-cluster.js';
 import { expectNoLeak, FEW_GROUPS, keptForWrites } from './expect-no-leak.js';
@@ -17,5 +17,5 @@ test('connections and calls of every kind leave no objects in a node or its clie
   onTestFinished(() => visitor.close());
   const processes = { node: () => probe.census(cluster.node(1).pid), clients: ownCensus };
   await expectNoLeak(processes, visitor.reads, READS);
-  if (IS_LONG) await expectNoLeak(processes, visitor.writes, WRITES, keptForWrites(WRITES));
+  if (IS_SOAK) await expectNoLeak(processes, visitor.writes, WRITES, keptForWrites(WRITES));
 });

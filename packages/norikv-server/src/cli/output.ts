@@ -1,7 +1,8 @@
 // Writes results to stdout with backpressure and messages to stderr, and formats JSON and tables.
 //
-// A pipe or file gets every byte unchanged. A terminal never gets a control character from the data: `writeOut` and
-// `writeError` escape all text, and keys and values are quoted beforehand so that their escapes are unambiguous.
+// A pipe or file gets every byte unchanged, unless a key or value would break the line that lists it. A terminal never
+// gets a control character from the data: `writeOut` and `writeError` escape all text, and keys and values are quoted
+// beforehand so that their escapes are unambiguous.
 import { once } from 'node:events';
 import { fchmodSync, fstatSync, writeSync } from 'node:fs';
 import { bytesField } from '../adapters/http/bytes-field.js';
@@ -135,6 +136,33 @@ export const formatTable = (cells: readonly (readonly string[])[]): string => {
 /** Formats a key that the user has given as a table cell. */
 export const keyCell = (key: string): string => (process.stdout.isTTY ? displayKey(Buffer.from(key)) : key);
 
+const [TAB, LINE_FEED, CARRIAGE_RETURN, DOLLAR, APOSTROPHE] = Buffer.from("\t\n\r$'");
+
+/** Whether a reader of lines could take the bytes for more than one column, or for a quoted one. */
+const needsQuotes = (bytes: Uint8Array, isLastColumn: boolean): boolean =>
+  bytes.includes(LINE_FEED!) ||
+  bytes.includes(CARRIAGE_RETURN!) ||
+  (!isLastColumn && bytes.includes(TAB!)) ||
+  (bytes[0] === DOLLAR && bytes[1] === APOSTROPHE);
+
+/**
+ * Appends a key and any value as columns of a line. A terminal gets them quoted, and a pipe only where that is needed.
+ * @param isLast no line has a column behind the value
+ */
+export const appendColumns = (
+  out: EntryWriter,
+  key: Uint8Array,
+  value: Uint8Array | undefined,
+  isLast = true,
+): void => {
+  const { isTTY } = process.stdout;
+  if (isTTY || needsQuotes(key, false)) out.text(displayKey(key));
+  else out.bytes(key);
+  if (value === undefined) return;
+  if (isTTY || needsQuotes(value, isLast)) out.ascii('\t').text(displayLine(value));
+  else out.ascii('\t').bytes(value);
+};
+
 /** One line of plain output: a word, a key, and optionally a value and its expiry, separated by tabs. */
 export type KeyLine = readonly [
   word: string,
@@ -143,17 +171,12 @@ export type KeyLine = readonly [
   expiry?: string | undefined,
 ];
 
-/** Writes lines whose keys and values are quoted on a terminal, and unchanged otherwise. */
-export const writeKeyLines = (lines: readonly KeyLine[]): Promise<void> => {
-  const { isTTY } = process.stdout;
+/** @param showsExpiry a line of the command may have an expiry behind its value */
+export const writeKeyLines = (lines: readonly KeyLine[], showsExpiry = false): Promise<void> => {
   const out = new EntryWriter();
   for (const [word, key, value, expiry] of lines) {
     out.ascii(word).ascii('\t');
-    out.bytes(isTTY ? Buffer.from(displayKey(key)) : key);
-    if (value !== undefined) {
-      const bytes = typeof value === 'string' ? Buffer.from(value) : value;
-      out.ascii('\t').bytes(isTTY ? Buffer.from(displayLine(bytes)) : bytes);
-    }
+    appendColumns(out, key, typeof value === 'string' ? Buffer.from(value) : value, !showsExpiry);
     if (expiry !== undefined) out.ascii('\t').text(expiry);
     out.ascii('\n');
   }

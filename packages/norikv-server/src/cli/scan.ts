@@ -5,12 +5,21 @@ import { Command } from 'commander';
 import type { NoriClient, ScanOptions } from 'norikv-client';
 import { EntryWriter } from '../adapters/http/entry-writer.js';
 import { formatVersion } from '../adapters/http/version-text.js';
-import { displayKey, displayLine } from '../domain/display-text.js';
+import { displayKey } from '../domain/display-text.js';
 import type { ScanEntry } from '../domain/kv/read.js';
 import { parseInteger, takeBound, takePrefix, takeText } from './arguments.js';
 import { usageFailure } from './failure.js';
 import { addFreshness, type FreshnessFlags, parseFreshness } from './freshness.js';
-import { bytesCell, exitEarly, formatTable, type OutputFormat, writeOut, writeResult, writeText } from './output.js';
+import {
+  appendColumns,
+  bytesCell,
+  exitEarly,
+  formatTable,
+  type OutputFormat,
+  writeOut,
+  writeResult,
+  writeText,
+} from './output.js';
 import { sessionOptions, withClient, withSnapshotClient } from './session.js';
 import { refuseWildcard } from './wildcards.js';
 
@@ -67,8 +76,7 @@ export const scanCommand = (): Command =>
           refuseWildcard(prefix);
         }
         if (flags.count) return writeCount(await countKeys(client, query), output);
-        if (output === 'plain')
-          return (process.stdout.isTTY ? writeQuoted : writePlain)(client.scan({ ...query, keysOnly }));
+        if (output === 'plain') return writePlain(client.scan({ ...query, keysOnly }));
         // These formats have the versions, which are stored with the values.
         if (output === 'table') return writeTable(client.scan(query), keysOnly);
         // `norikv import` takes this output, and would make a key without its expiry permanent.
@@ -131,17 +139,9 @@ const writeAll = async <T>(entries: AsyncIterable<T>, append: (out: EntryWriter,
 
 const writePlain = (entries: AsyncIterable<Line>): Promise<void> =>
   writeAll(entries, (out, { key, value }) => {
-    out.bytes(key);
-    if (value !== undefined) out.ascii('\t').bytes(value);
+    appendColumns(out, key, value);
     out.ascii('\n');
   });
-
-/** For a terminal: one line per entry, whatever its bytes. */
-const writeQuoted = async (entries: AsyncIterable<Line>): Promise<void> => {
-  for await (const { key, value } of entries) {
-    await writeOut(`${displayKey(key)}${value === undefined ? '' : `\t${displayLine(value)}`}\n`);
-  }
-};
 
 /** Streams one JSON array, with one entry per line. */
 const writeArray = async (entries: AsyncIterable<ScanEntry>, keysOnly: boolean): Promise<void> => {

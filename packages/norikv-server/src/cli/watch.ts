@@ -120,7 +120,8 @@ const plainWriter = (expiries: boolean, isContinued: boolean): ((batch: Batch) =
   return async ({ changes, synced, reset }) => {
     if (reset && hasChanges) await writeOut('reset\n');
     hasChanges ||= changes.length > 0;
-    await writeKeyLines(changes.map((change) => toLine(change, showsExpiry)));
+    const lines = changes.map((change) => toLine(change, showsExpiry));
+    await writeKeyLines(lines, showsExpiry);
     if (synced !== wasSynced)
       writeError(
         synced

@@ -1,9 +1,10 @@
 // What commands print on a terminal. They run in this process, against a real node, with stdout marked as a terminal.
+import { once } from 'node:events';
 import { readdirSync, readFileSync } from 'node:fs';
 import { MemoryFileSystem } from 'nori-io/memory';
 import { inlineExecutor } from 'nori-lsm';
 import { freePorts } from 'nori-testkit';
-import { afterAll, beforeAll, expect, test, vi } from 'vitest';
+import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest';
 import { framesOf } from '../../src/cli/cluster-frames.js';
 import { formatTable, quoted, writeError } from '../../src/cli/output.js';
 import { buildProgram } from '../../src/cli/program.js';
@@ -12,7 +13,7 @@ import { topScreen } from '../../src/cli/top-screen.js';
 import { type RunningNode, startNode } from '../../src/node.js';
 import { silentLogger } from '../../src/ports/logger.js';
 import { testConfig } from '../../src/testing/test-config.js';
-import { norikv } from './norikv.js';
+import { launch, norikv } from './norikv.js';
 
 const KEY = 'a\x1b[2J\n\x9b\u202e';
 const VALUE = 'v\x1b]0;title\x07\n\x9b';
@@ -119,8 +120,35 @@ test('top reads the feed of a node, and escapes its messages', async () => {
   });
 });
 
+const piped = async (args) => (await norikv([...args, '--endpoints', node.rpcAddress])).text;
+
+const firstOutputOfWatch = async (...args) => {
+  const child = launch(['watch', '--initial', ...args, '--endpoints', node.rpcAddress]);
+  onTestFinished(() => void child.kill('SIGKILL'));
+  return String((await once(child.stdout, 'data'))[0]);
+};
+
 test('a pipe gets the stored bytes', async () => {
-  expect((await norikv(['scan', '--prefix', 'a', '--endpoints', node.rpcAddress])).text).toBe(`${KEY}\t${VALUE}\n`);
+  expect(await piped(['get', KEY])).toBe(`${VALUE}\n`);
+  await run('put', 'raw\x1b ', 'v\x1b\t"\\n"');
+  expect(await piped(['scan', '--prefix', 'raw'])).toBe('raw\x1b \tv\x1b\t"\\n"\n');
+});
+
+test.each([
+  ['1', 'v\nreset', String.raw`1${'\t'}$'v\nreset'`],
+  ['2', 'v\rreset', String.raw`2${'\t'}$'v\rreset'`],
+  ['3\tk', 'v', String.raw`$'3\tk'${'\t'}v`],
+  ['4\nk', "$'v'", String.raw`$'4\nk'${'\t'}$'$\'v\''`],
+])('in a pipe, the key %j with the value %j forges no line or column', async (key, value, columns) => {
+  await run('put', key, value);
+  expect(await piped(['scan', '--prefix', key])).toBe(`${columns}\n`);
+  expect(await firstOutputOfWatch('--prefix', key)).toBe(`put\t${columns}\n`);
+  expect(await piped(['txn', JSON.stringify({ reads: [key] })])).toBe(`read\t${columns}\n`);
+});
+
+test('in a pipe, a value forges no expiry', async () => {
+  await run('put', '5', 'v\t2030');
+  expect(await firstOutputOfWatch('--prefix', '5', '--expiries')).toBe("put\t5\t$'v\\t2030'\n");
 });
 
 test('commands print through output.ts, unless they escape their text themselves', () => {

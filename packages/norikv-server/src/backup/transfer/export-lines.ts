@@ -2,7 +2,7 @@
 import { EntryWriter } from '../../adapters/http/entry-writer.js';
 import type { ScanEntry } from '../../domain/kv/read.js';
 
-/** Ends an export of a snapshot that has failed. It is not a valid row, so no release imports the file. */
+/** Ends an export that has failed. It is not a valid row, so no release imports the file. */
 export const INCOMPLETE_LINE = '{"incompleteExport":true}\n';
 
 const CHUNK_BYTES = 64 * 1024;

@@ -13,6 +13,7 @@ import { unfinishedPlan } from '../../backup/undo/stored-plan.js';
 import { asWord } from '../../config/text.js';
 import { abortable, sleep } from '../../core/time/waiting.js';
 import { formatTime } from '../backup/time.js';
+import { refuseWrongClock } from '../clock-check.js';
 import { ask } from '../deploy/terminal.js';
 import { CommandFailure, describeFailure, EXIT } from '../failure.js';
 import { exitEarly, writeError, writeJson, writeOut } from '../output.js';
@@ -50,7 +51,7 @@ const LATE_REQUEST_MS = 10_000;
 
 export const runUndo = (flags: UndoFlags, session: SessionOptions): Promise<void> =>
   withClient(session, async (client) => {
-    const clusterId = await clusterIdOf(client);
+    const [clusterId] = await Promise.all([clusterIdOf(client), refuseWrongClock(session)]);
     const source = await openSource(flags);
     const journal = await UndoJournal.open(source.destination.storeOf(clusterId), source.keys, randomUUID());
     await new UndoCommand({ flags, session, client, clusterId, source, journal }).run();

@@ -46,9 +46,9 @@ export const runExport = async (
     output = 'started';
     await writeRows(text);
   };
-  // A part of a snapshot would otherwise look like a consistent state, and a part of a salvage has no list of gaps.
+  // A part of an export would otherwise import like the whole.
   const markIncomplete = (): void => {
-    if ((snapshot || source === 'salvage') && output === 'started') writeOut(INCOMPLETE_LINE).catch(() => {});
+    if (output === 'started') writeOut(INCOMPLETE_LINE).catch(() => {});
     output = 'ended';
   };
   exitOnStopSignal(progress, markIncomplete);

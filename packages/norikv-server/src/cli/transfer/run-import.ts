@@ -5,6 +5,7 @@ import { readRows } from '../../backup/transfer/read-rows.js';
 import { type PutTarget, RowWriter } from '../../backup/transfer/row-writer.js';
 import { displayKey } from '../../domain/display-text.js';
 import { ProgressLine } from '../backup/progress.js';
+import { refuseWrongClock } from '../clock-check.js';
 import { CommandFailure, describeFailure } from '../failure.js';
 import { writeError, writeResult } from '../output.js';
 import { type SessionOptions, withClient } from '../session.js';
@@ -39,6 +40,8 @@ interface ImportCounts {
 /** Selects the rows to write in one pass, and counts the others. */
 class RowFilter {
   readonly counts = { rows: 0, expired: 0, outsidePrefix: 0 };
+  /** Whether a row with the prefix has an expiry. */
+  hasExpiry = false;
   readonly #prefix: string;
   readonly #prefixBytes: Buffer;
 
@@ -52,7 +55,9 @@ class RowFilter {
     const nowMs = systemClock.now();
     counts.rows += rows.length;
     return rows.filter(({ key, expiresAtMs }) => {
-      if (!this.#hasPrefix(key)) counts.outsidePrefix++;
+      const hasPrefix = this.#hasPrefix(key);
+      this.hasExpiry ||= hasPrefix && expiresAtMs !== 0;
+      if (!hasPrefix) counts.outsidePrefix++;
       else if (expiresAtMs !== 0 && expiresAtMs <= nowMs) counts.expired++;
       else return true;
       return false;
@@ -76,7 +81,7 @@ const abortOnStopSignal = (): AbortSignal => {
  * One run of `norikv import`.
  *
  * 1. Open the input and connect, so that a wrong path or endpoint is reported before a long validation.
- * 2. Validate every row. A dry run ends here, and does not connect.
+ * 2. Validate every row, and the clock if a row has an expiry. A dry run ends here, and does not connect.
  * 3. Read the input again and write the rows ({@link RowWriter}).
  *
  * Every failure says whether anything was written.
@@ -133,6 +138,7 @@ class Import {
       throw error;
     }
     if (latest !== undefined) throw latest;
+    if (filter.hasExpiry && !isDryRun) await refuseWrongClock(this.#session);
     return { ...filter.counts, written, existing: 0 };
   }
 

@@ -12,7 +12,7 @@ import (
 	"unicode/utf8"
 )
 
-// KeyPart is a type of value in a [KeyFormat]. docs/keys.md specifies the bytes for all SDKs.
+// KeyPart is a type of value in a [KeyFormat]. docs/formats/key-format.md specifies the bytes.
 type KeyPart int
 
 const (

@@ -1,4 +1,4 @@
-// `norikv/keys`: readable keys that sort like the values in them. docs/keys.md specifies their bytes for all SDKs.
+// `norikv/keys`: readable keys that sort like the values in them. docs/formats/key-format.md specifies their bytes.
 // biome-ignore-all lint/style/noRestrictedGlobals: Date is only a value here, never the clock
 import { invalidArgument, valueText } from './common/errors.js';
 

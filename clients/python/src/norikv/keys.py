@@ -1,4 +1,4 @@
-"""Readable keys that sort like the values in them. docs/keys.md specifies their bytes for all SDKs."""
+"""Readable keys that sort like the values in them. docs/formats/key-format.md specifies their bytes."""
 
 import contextlib
 import math

@@ -10,7 +10,7 @@ import java.util.HexFormat;
 import java.util.Locale;
 import java.util.regex.Pattern;
 
-/** A type of value in a {@link KeyFormat}. docs/keys.md specifies the bytes for all SDKs. */
+/** A type of value in a {@link KeyFormat}. docs/formats/key-format.md specifies the bytes. */
 public enum KeyPart {
   /** Any {@code String}, in the order of its code points. */
   TEXT("[^!]*!", "a String"),

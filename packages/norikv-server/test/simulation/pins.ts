@@ -43,3 +43,7 @@ export const pinProblem = ({ nodeId, parts, disk }: SimulatedNode): string | und
   const { size } = expiryPins.get(disk)!;
   return size > 0 ? `${nodeId} keeps ${size} expiry pins` : undefined;
 };
+
+/** Whether the node keeps a pin, or runs a released build, whose pins cannot be seen. */
+export const mayPin = (node: SimulatedNode): boolean =>
+  pinProblem(node) !== undefined || (node.parts !== undefined && !trees.has(node.disk));

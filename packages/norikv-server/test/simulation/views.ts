@@ -4,7 +4,7 @@ import { NoriError } from '../../../norikv-client/src/index.js';
 import type { Caller } from './caller.js';
 import type { TextChange } from './group-model.js';
 import { withOnlyGroups } from './groups-down.js';
-import { pinProblem } from './pins.js';
+import { mayPin, pinProblem } from './pins.js';
 import { dataGroups, groupOf, historyKeyIn } from './replicas.js';
 import { isExpectedError, TIMEOUT_MS } from './requesters.js';
 import type { SimulatedNode } from './simulated-node.js';
@@ -113,7 +113,7 @@ export class Views {
       .client!.snapshot(prefix === undefined ? {} : { prefix })
       .catch((error) => void this.#codeOf(error));
     if (snapshot === undefined) return false;
-    const pinners = this.#sim.nodes.filter((node) => pinProblem(node) !== undefined || node.harmedAtMs >= callAt);
+    const pinners = this.#sim.nodes.filter((node) => mayPin(node) || node.harmedAtMs >= callAt);
     const reader = new ViewReader(snapshot, history, this.#histories.now);
     this.addSnapshot(caller, history, reader, callAt);
     try {

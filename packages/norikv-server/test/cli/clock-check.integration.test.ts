@@ -39,6 +39,15 @@ test.each([
 test('undo plans nothing by a wrong clock', () =>
   withDirectory(async (dir) => {
     expect((await runWithSkew(0, ['backup', dir])).code).toBe(0);
-    const { code, stderr } = await runWithSkew(2 * HOUR_MS, ['undo', dir, '--since', '3h', '--prefix', 'o', '--yes']);
+    const { code, stderr } = await runWithSkew(2 * HOUR_MS, [
+      'undo',
+      '--from',
+      dir,
+      '--since',
+      '3h',
+      '--until',
+      'latest',
+      '--all',
+    ]);
     expect([code, stderr]).toEqual([1, expect.stringMatching(/^norikv: CLOCKS_APART: /)]);
   }));

@@ -93,7 +93,6 @@ export const SUITES = {
       { ...tests('per-core', 'release'), after: LANGUAGES.name },
       background(tests('background', 'integration,release')),
       ...clusters('e2e,sdks,release'),
-      onCarrier('always', 'clients/conformance'),
     ],
   },
   soak: {
@@ -103,7 +102,7 @@ export const SUITES = {
       tests('per-core', 'soak'),
       background(tests('background', 'soak')),
       ...clusters('soak'),
-      onCarrier('always', 'clients/balancers'),
+      onCarrier('always', 'clients/conformance clients/balancers'),
       onCarrier('off', 'clients/overload nemesis.e2e'),
     ],
   },

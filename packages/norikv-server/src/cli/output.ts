@@ -1,11 +1,10 @@
 // Writes results to stdout with backpressure and messages to stderr, and formats JSON and tables.
 //
-// A pipe or file gets every byte unchanged, unless a key or value would break the line that lists it. A terminal never
+// A pipe or file gets plain output unchanged, unless a key or value would break the line that lists it. A terminal never
 // gets a control character from the data: `writeOut` and `writeError` escape all text, and keys and values are quoted
 // beforehand so that their escapes are unambiguous.
 import { once } from 'node:events';
 import { fchmodSync, fstatSync, writeSync } from 'node:fs';
-import { bytesField } from '../adapters/http/bytes-field.js';
 import { EntryWriter } from '../adapters/http/entry-writer.js';
 import { displayKey, displayLine, displayLines, escapeCharacter, escapeControls } from '../domain/display-text.js';
 import { shellWord } from './shell-syntax.js';
@@ -134,7 +133,7 @@ export const formatTable = (cells: readonly (readonly string[])[]): string => {
 };
 
 /** Formats a key that the user has given as a table cell. */
-export const keyCell = (key: string): string => (process.stdout.isTTY ? displayKey(Buffer.from(key)) : key);
+export const keyCell = (key: string): string => displayKey(Buffer.from(key));
 
 const [TAB, LINE_FEED, CARRIAGE_RETURN, DOLLAR, APOSTROPHE] = Buffer.from("\t\n\r$'");
 
@@ -185,21 +184,12 @@ export const writeKeyLines = (lines: readonly KeyLine[], showsExpiry = false): P
 
 const CELL_LENGTH_MAX = 60;
 
-/** The escapes of JSON, or base64 for invalid UTF-8. */
-const pipedCell = (bytes: Uint8Array): string =>
-  JSON.stringify(Object.values(bytesField('', bytes))[0])
-    .slice(1, -1)
-    .replace(/\p{Cc}/gu, (control) => `\\u00${control.charCodeAt(0).toString(16)}`);
-
-/**
- * Formats bytes as a table cell, truncated and with control characters escaped.
- * @param display the form for a terminal
- */
+/** Formats bytes as a table cell, truncated and quoted as on a terminal. */
 export const bytesCell = (bytes: Uint8Array, display: (bytes: Uint8Array) => string = displayLine): string => {
   const cut = Math.min(bytes.length, CELL_LENGTH_MAX * 4);
   let end = cut;
   // Do not cut a UTF-8 sequence, which has at most three continuation bytes.
   while (end > cut - 3 && end < bytes.length && (bytes[end]! & 0xc0) === 0x80) end--;
-  const text = (process.stdout.isTTY ? display : pipedCell)(bytes.subarray(0, end));
+  const text = display(bytes.subarray(0, end));
   return text.length > CELL_LENGTH_MAX ? `${text.slice(0, CELL_LENGTH_MAX - 3)}...` : text;
 };

@@ -2,6 +2,8 @@
 import { spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
+import { open } from 'node:fs/promises';
+import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { fileURLToPath } from 'node:url';
 import { expect, onTestFinished, test } from 'vitest';
@@ -9,7 +11,7 @@ import VERSIONS from '../../../../test/clients/versions.json' with { type: 'json
 import { parseVersion } from '../../src/adapters/http/version-text.js';
 import { buildProgram } from '../../src/cli/program.js';
 import { startTestCluster } from '../../src/testing.js';
-import { launch } from './norikv.js';
+import { launch, withDirectory } from './norikv.js';
 
 const BIN = fileURLToPath(new URL('../../bin/norikv.js', import.meta.url));
 const norikv = (args: string[], input = '') => spawnSync(process.execPath, [BIN, ...args], { input, encoding: 'utf8' });
@@ -67,9 +69,24 @@ test('scan and delete take bounds, and a failed condition exits with 8', async (
   expect(['put a 1 --if-absent', 'delete a --if-version [1,1]'].map((line) => run(line).status)).toEqual([8, 8]);
 }, 60_000);
 
-test('an export without a snapshot that fails cannot be imported', async () => {
+test('an export that is killed, or that fails without a snapshot, cannot be imported', async () => {
   await using cluster = await startTestCluster({ nodes: 1 });
   for (let at = 0; at < 40; at++) await cluster.client.put(`big:${at}`, 'v'.repeat(1_000_000));
+  await withDirectory(async (dir) => {
+    // The command ends without any cleanup at its second write to the file.
+    const kill = `import fs from 'node:fs'; import { syncBuiltinESMExports } from 'node:module';
+      const { writeSync } = fs;
+      fs.writeSync = (fd, ...rest) => (fd === 1 && fs.fstatSync(1).size > 0 ? process.kill(process.pid, 'SIGKILL') : writeSync(fd, ...rest));
+      syncBuiltinESMExports();`;
+    const path = join(dir, 'part');
+    await using file = await open(path, 'w');
+    const args = ['--import', `data:text/javascript,${encodeURIComponent(kill)}`, BIN, 'export'];
+    const killed = spawnSync(process.execPath, [...args, '--endpoints', cluster.endpoints[0]!], {
+      stdio: ['ignore', file.fd, 'ignore'],
+    });
+    expect([killed.status === 0, (await file.stat()).size > 0]).toEqual([false, true]);
+    expect(norikv(['import', path, '--dry-run']).stderr).toContain('INVALID_INPUT');
+  });
   const child = launch(['export', '--no-snapshot', '--timeout-ms', '3000', '--endpoints', cluster.endpoints[0]!]);
   onTestFinished(() => void child.kill('SIGKILL'));
   await once(child.stdout, 'readable');

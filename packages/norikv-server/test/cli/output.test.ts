@@ -23,9 +23,10 @@ test('bytes are text in JSON where they are UTF-8, base64 otherwise', () => {
 });
 
 test('table cells escape control characters and are truncated', () => {
-  expect(bytesCell(new TextEncoder().encode('a\n\tb'))).toBe('a\\n\\tb');
+  expect(bytesCell(new TextEncoder().encode('a\n\tb'))).toBe("$'a\\n\\tb'");
+  expect(bytesCell(Uint8Array.of(255, 254))).toBe("$'\\xff\\xfe'");
   expect(bytesCell(new TextEncoder().encode('x'.repeat(100)))).toHaveLength(60);
-  expect(bytesCell(new TextEncoder().encode('a\u007f\u009b2J'))).toBe('a\\u007f\\u009b2J');
+  expect(bytesCell(new TextEncoder().encode('a\u007f\u009b2J'))).toBe("$'a\\x7f\\u009b2J'");
 });
 
 test('truncating a table cell does not split a UTF-8 sequence', () => {

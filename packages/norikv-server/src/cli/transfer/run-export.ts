@@ -17,6 +17,7 @@ import { gapJson, gapLine, salvageFailure } from './salvage-report.js';
 import { withTempDir } from './temp-dir.js';
 
 const INCOMPLETE = 'The export is incomplete.';
+const ROW_END = '}\n';
 
 /** Does not wait for stdout, which may be a pipe that nobody reads. Temporary files are removed on exit. */
 const exitOnStopSignal = (progress: ProgressLine, onStop: () => void): void =>
@@ -41,14 +42,16 @@ export const runExport = async (
   const progress = new ProgressLine();
   const snapshot = source === 'snapshot';
   let output: 'empty' | 'started' | 'ended' = 'empty';
+  // A part of an export must not import like the whole. Each write stops inside its last row, so that the output of a
+  // killed command is invalid. A command that fails appends a marker.
   const write = async (text: string): Promise<void> => {
     if (output === 'ended') return;
+    const previousEnd = output === 'started' ? ROW_END : '';
     output = 'started';
-    await writeRows(text);
+    await writeRows(previousEnd + text.slice(0, -ROW_END.length));
   };
-  // A part of an export would otherwise import like the whole.
   const markIncomplete = (): void => {
-    if (output === 'started') writeOut(INCOMPLETE_LINE).catch(() => {});
+    if (output === 'started') writeOut(ROW_END + INCOMPLETE_LINE).catch(() => {});
     output = 'ended';
   };
   exitOnStopSignal(progress, markIncomplete);
@@ -56,7 +59,12 @@ export const runExport = async (
     // Progress would garble rows that go to a terminal.
     const onProgress = process.stdout.isTTY ? undefined : (count: number) => progress.update(`Exported ${count} keys`);
     try {
-      return await exportLines(entries, write, onProgress);
+      const count = await exportLines(entries, write, onProgress);
+      if (output === 'started') {
+        output = 'ended';
+        await writeRows(ROW_END);
+      }
+      return count;
     } catch (error) {
       markIncomplete();
       throw withOutcome(error, INCOMPLETE);

@@ -197,6 +197,8 @@ export class LsmExpiryIndex implements ExpiryIndex {
 
   /** A build reads no more bytes than have changed since the last one, so its cost per write is constant. */
   shrink(group: GroupId, afterMs: number): void {
+    // The tree refuses writes while it ingests a snapshot of any group. A later call does the work.
+    if (this.#lsm.stalled) return;
     const index = this.#groups.get(group)!;
     const keyBytes = this.#lsm.approximateSize(rangeOf(group), { uncompressed: true });
     index.changedBytes += Math.max(0, index.keyBytes - keyBytes);

@@ -121,6 +121,22 @@ const EXPIRY_MUTANTS: readonly DirectedMutant[] = [
     patch('core/state-machine/group-state-machine', 'machine.#horizonMs = from.varint();', 'from.varint();'),
   ),
   directed(
+    'expired-without-agreement',
+    expiries('a get reports a key as expired'),
+    'A leader expires a key by its own clock alone, so the key reappears under the next leader (rule 8).',
+    patch(
+      'core/store/read-path',
+      "else if (consistency === 'stale_ok') sink.absent(tag);",
+      'else if (tag >= 0) sink.absent(tag);',
+    ),
+  ),
+  directed(
+    'cursor-before-the-activation',
+    expiries('resumes only after their activation'),
+    'A watch with expiries resumes from a cursor after which keys have expired without an event (rule 16).',
+    patch('core/watch/change-reader', 'after.index < firstIndex', 'false'),
+  ),
+  directed(
     'read-without-an-event',
     expiries('a read'),
     'A transaction reads a key as absent before the event of its expiry.',

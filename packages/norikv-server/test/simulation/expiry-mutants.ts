@@ -81,12 +81,6 @@ export const EXPIRY_MUTANTS: readonly WorldMutant[] = [
     patch('adapters/raft-snapshot/group-snapshots', 'this.#expiryIndex.forget(group)', 'false'),
   ),
   mutant(
-    'cursor-before-the-activation',
-    'txnExpiries',
-    'A watch with expiries resumes from a cursor after which keys have expired without an event (rule 16).',
-    patch('core/watch/change-reader', 'after.index < firstIndex', 'false'),
-  ),
-  mutant(
     'synced-while-sweeps-are-late',
     'txnLag',
     'A watch with expiries is synced, although its leader reports late sweeps (rule 16).',

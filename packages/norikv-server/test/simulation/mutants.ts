@@ -111,16 +111,6 @@ export const WORLD_MUTANTS: readonly WorldMutant[] = [
     ),
   ),
   mutant(
-    'expired-without-agreement',
-    'clockDrift',
-    'A leader expires a key by its own clock alone, so the key reappears under the next leader (rule 8).',
-    patch(
-      'core/store/read-path',
-      "else if (consistency === 'stale_ok') sink.absent(tag);",
-      'else if (tag >= 0) sink.absent(tag);',
-    ),
-  ),
-  mutant(
     'one-seal-for-all',
     'crashes',
     'When one memtable is durable, newer ones count as durable too (rule 2).',

@@ -3,6 +3,8 @@ import { WriteBatch } from 'nori-lsm';
 import { Rng, roundsFromEnv, seedFromEnv } from 'nori-testkit';
 import { afterEach, expect, test, vi } from 'vitest';
 import { indexRangeOf } from '../../../src/adapters/storage/lsm-expiry-index.js';
+import { ChangeReader } from '../../../src/core/watch/change-reader.js';
+import { NO_RANGES } from '../../../src/domain/watch/key-ranges.js';
 import { startOf } from '../../../src/ports/expiry-index.js';
 import { watchKeyStreams } from '../../key-streams.js';
 import {
@@ -146,6 +148,31 @@ test('activation covers the keys of older formats that have not expired yet (rul
   await group.append([batchOf(putOf('late-leader', '', { ttlMs: 6000 }))], 2);
   await pass(8000);
   expect(await expiries()).toEqual(['expire stored', 'expire recent', 'expire late-leader']);
+});
+
+test('a get reports a key as expired only once the log has reached its expiry (rule 8)', async () => {
+  group = await RecordedGroup.open();
+  const { timeMs } = await group.append([batchOf(putOf('k0', '', { ttlMs: 2000 }))], 3);
+  await group.pass(3000);
+  expect(group.applied.timeMs).toBe(timeMs);
+  const absent = Promise.withResolvers();
+  const sink = { absent: () => absent.resolve(group.applied.timeMs), value: absent.reject, failed: absent.reject };
+  group.fixture.store.reads.get(GROUP, utf8('k0'), 'linearizable', Infinity, sink, 0);
+  expect(await group.complete(absent.promise)).toBeGreaterThanOrEqual(timeMs + 2000);
+});
+
+test('a watch with expiries resumes only after their activation (rule 16)', async () => {
+  group = await RecordedGroup.open();
+  const before = await group.append([batchOf(putOf('k0', '', { ttlMs: 500 }))], 3);
+  await group.pass(1000);
+  await activate();
+  const { store } = group.fixture;
+  const log = { lastPosition: () => start, termAt: () => start.term };
+  const reader = new ChangeReader({ store, history: store.history, log, clock: group.clock });
+  const request = { caller: 'n1', ranges: NO_RANGES, bytesMax: 1024, waitMs: 0, expiries: true };
+  const groups = [before, start].map((after) => ({ group: GROUP, after, confirm: true }));
+  const results = await group.complete(reader.read({ ...request, groups }));
+  expect(results.map(({ status }) => status)).toEqual(['before-expiries', 'ok']);
 });
 
 test('compactions and snapshots keep a key until its event', async () => {

@@ -80,8 +80,8 @@ test.each([
 
 test('a round fails if the cluster makes no progress', { timeout: 300_000 }, async () => {
   cluster = await ServerCluster.start({ nodes: 1, args: NO_BALLAST });
-  await cluster.inject(1, { disk: 'stalled' });
+  const stall = () => cluster.inject(1, { disk: 'stalled' });
   const parts = [Transfers, FencedLock].map((Kind) => new Kind(cluster, new Rng(1), 'stalled'));
-  const round = runRound({ cluster, parts, steps, phaseMs: 4000, log: () => {} });
+  const round = runRound({ cluster, parts, steps: { stall }, phaseMs: 4000, log: () => {} });
   await expect(round).rejects.toThrow(/Below quota: .*transfers.*holders/);
 });

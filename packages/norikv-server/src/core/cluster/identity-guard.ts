@@ -194,7 +194,18 @@ export class IdentityGuard implements MembershipPolicy {
 
   /** A peer that this node dialled has refused its incarnation. @param shown the peer's own incarnation */
   onOutdated(peer: string, shown: string): void {
+    if (this.#mayLackRegistration(peer, shown)) return;
     this.#onRefused(peer, shown, dataOutdated(`Node ${peer} has seen newer data from this node`));
+  }
+
+  /**
+   * Whether this node's log is registered, and the peer may not know that: it is in its first start after a restore.
+   * Such a peer trusts the first log that it sees under an id, which can be a second restore of this member.
+   */
+  #mayLackRegistration(peer: string, shown: string): boolean {
+    const state = this.#options.state();
+    const isRegistered = Boolean(state?.nodes.get(this.#options.nodeId)?.incarnation);
+    return isRegistered && state?.awaitsFirstStart(peer) === true && !skipsStarts('', shown);
   }
 
   #onRefused(peer: string, shown: string, error: StartupError): void {

@@ -27,9 +27,9 @@ for (const [i, id] of MEMBERS.entries()) {
   state.apply({ type: 'register', node }, i + 2);
 }
 
-const start = (address = 'n1:1') => {
+const start = (address = 'n1:1', known = state) => {
   const clock = new VirtualClock();
-  const guard = new IdentityGuard({ nodeId: 'n1', clock, state: () => state });
+  const guard = new IdentityGuard({ nodeId: 'n1', clock, state: () => known });
   const node = { leader: undefined as string | undefined, peerPort: 1, failures: new Set<string>() };
   guard.listensAt(address);
   guard.attach({
@@ -161,6 +161,39 @@ describe('a refusal as outdated', () => {
     expect(await repeat(30, () => guard.onOutdated('n2', 'log.2.b'))).toEqual([]);
     expect(await repeat(1, () => guard.onOutdated('n3', 'log.2.diverged'))).toEqual([]);
     expect(await repeat(1, () => guard.onOutdated('n3', 'log.2.b'))).toEqual(['DATA_OUTDATED']);
+  });
+});
+
+describe('a refusal by a member that has never registered', () => {
+  const members = [...MEMBERS, 'n4', 'n5', 'n6'];
+  const restored = (...registered: string[]): MetaState => {
+    const cluster = { members, zoneOf: () => '', layout: [MEMBERS], capabilities: capabilitiesOf('1') };
+    const result = MetaState.restored(settings, cluster, state, 1);
+    for (const [i, id] of registered.entries()) {
+      result.apply({ type: 'register', node: { ...state.nodes.get(id)!, capabilities: cluster.capabilities } }, i + 2);
+    }
+    return result;
+  };
+
+  test('does not end a registered member that has no leader', async () => {
+    const { guard, repeat } = start('n1:1', restored('n1', 'n2'));
+    expect(await repeat(30, () => guard.onOutdated('n3', 'log.1.a'))).toEqual([]);
+    expect(await repeat(1, () => guard.onOutdated('n2', 'log.2.b'))).toEqual(['DATA_OUTDATED']);
+  });
+
+  test('does not count towards a majority', async () => {
+    const { guard, repeat } = start('n1:1', restored('n1', 'n2'));
+    for (const peer of ['n4', 'n5', 'n6']) expect(await repeat(1, () => guard.onOutdated(peer, 'log.1.a'))).toEqual([]);
+  });
+
+  test('ends an older copy once that member shows a later start', async () => {
+    const { guard, repeat } = start('n1:1', restored('n1', 'n2'));
+    expect(await repeat(6, () => guard.onOutdated('n3', 'log.2.b.a'))).toEqual(['DATA_OUTDATED']);
+  });
+
+  test('ends a restored member that has not registered either (rule 4)', async () => {
+    const { guard, repeat } = start('n1:1', restored());
+    expect(await repeat(1, () => guard.onOutdated('n3', 'log.1.a'))).toEqual(['DATA_OUTDATED']);
   });
 });
 

@@ -637,4 +637,9 @@ export class SimulatedNode {
     this.#shared.clocks.note(this.#wallOffsetMs);
     this.#current?.clock.jumpWallTime(deltaMs);
   }
+
+  /** Undoes all jumps. Unlike `setWrongClock(0)`, it does not widen the tolerance of the expiry oracles. */
+  correctClock(): void {
+    this.jumpWallTime(-this.#wallOffsetMs);
+  }
 }

@@ -38,6 +38,19 @@ const factorOf = (sim: Simulation): number => metaState(sim)?.settings?.replicat
 
 const someZones = (rng: Rng): string[] => rng.shuffle(ZONES).slice(0, rng.int(ZONES.length + 1));
 
+/**
+ * A clock jump can outlast the healing, and a node whose clock differs from the majority's avoids leading.
+ * This function corrects the clocks of `zone`. The others stay wrong if they are a minority.
+ */
+const correctClocks = (sim: Simulation, zone: string): void => {
+  const wrong = sim.nodes.filter((node) => node.hasWrongClock);
+  const isMinority = 2 * wrong.length < sim.nodes.length;
+  for (const node of isMinority ? wrong.filter((node) => node.zone === zone) : wrong) {
+    sim.log(`the wall clock of ${node.nodeId} is corrected`);
+    node.correctClock();
+  }
+};
+
 export const TOPOLOGY_FAULTS = {
   /** Some changes turn back before they have finished, and some meet their opposite. */
   async factorChanged(sim: Simulation, rng: Rng): Promise<void> {
@@ -136,6 +149,7 @@ export class TopologyChanges {
   async check(): Promise<void> {
     const [sim, rng] = [this.#sim, this.#rng];
     const leaderZones = rng.shuffle(ZONES);
+    correctClocks(sim, leaderZones[0]!);
     const groups = dataGroups(sim);
     const put = (group: GroupId) =>
       sim.newCaller('forwarded').sendUntilDone({ kind: 'put', key: keyIn(sim, group, 'topology'), value: 'x' });

@@ -39,6 +39,8 @@ export const prepareLeaders = async (sim: Simulation, rng: Rng, faultsMs: number
 export const checkLeaders = async (sim: Simulation): Promise<void> => {
   if (sim.shared.leaderPlacement === 'gather') await expectGathered(sim);
   if (!sim.nodes.some((node) => node.isOverloaded)) return;
+  // A clock jump can outlast the healing, and a node with a wrong clock avoids leading.
+  for (const node of sim.nodes) node.correctClock();
   await sim.eventually(PLACING_MS, () => {
     const leaders = new Set(leadersBySet(sim).flatMap((set) => [...set]));
     return sim.nodes.every(({ nodeId }) => leaders.has(nodeId))

@@ -230,7 +230,7 @@ export interface ReplicatedLog {
   readonly refusal: NodeError | undefined;
   /** The disk is full and there is no reserve, so the entries in flight wait for space. */
   readonly isBlocked: boolean;
-  /** Frees the ballast file, because the tables on the same disk have run out of space. */
+  /** Frees the ballast file, because another file on the same disk has run out of space. */
   releaseBallast(): void;
   /** Resolves with an error after which it is unsafe to continue, such as a failed fsync. Never rejects. */
   readonly failed: Promise<Error>;

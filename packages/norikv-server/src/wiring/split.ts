@@ -91,7 +91,8 @@ export const whenSplit = async (node: Omit<JoinedNode, 'router'>, signal: AbortS
     // The followers would otherwise need an election to learn of the commit.
     await within(clock, ELECTION_TIMEOUT_MS, announceCommit(node)).catch(() => {});
   }
-  await cluster.meta.whenSaved(attempt, signal);
+  // The node serves no reads until the commit is saved, so the save may use the log's reserve.
+  await cluster.meta.whenSaved(attempt, signal, () => opened.rebuild.releaseReserve());
   // The start would otherwise read the old group's whole log.
   await within(clock, ELECTION_TIMEOUT_MS, opened.log.discard(ONLY_GROUP)).catch(() => {});
 };

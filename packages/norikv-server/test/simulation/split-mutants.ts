@@ -250,7 +250,7 @@ const LAYOUTS: readonly DirectedMutant[] = [
     'split-exchanges-before-the-save',
     rules('keeps its replica and starts no new one'),
     'A node removes its replica before its meta file has the commit.',
-    patch('wiring/split', 'await cluster.meta.whenSaved(attempt, signal);', ''),
+    patch('wiring/split', 'await cluster.meta.whenSaved(attempt, signal, () => opened.rebuild.releaseReserve());', ''),
   ),
   directed(
     'split-joined-node-keeps-its-layout',

@@ -3,7 +3,7 @@ import { afterEach, expect, onTestFinished, test, vi } from 'vitest';
 import { SplitParticipant } from '../../src/core/split/split-participant.js';
 import { sleep } from '../../src/core/time/waiting.js';
 import { ATTEMPTS_MAX } from '../../src/domain/cluster/split-state.js';
-import { SplitCluster } from './split-cluster.js';
+import { NEW_GROUPS, SplitCluster } from './split-cluster.js';
 import { isReady } from './virtual-cluster.js';
 
 const keysOf = (prefix, count) => Array.from({ length: count }, (_, i) => `${prefix} ${String(i).padStart(5, '0')}`);
@@ -124,4 +124,32 @@ test('a new split does not wait for the backoff of a cancelled one', async () =>
   expect(cluster.splitOf().phase).toBe('done');
   await cluster.untilSplit();
   expect(await cluster.keys('n3')).toEqual(['first']);
+});
+
+test.each([
+  ['its ballast', false],
+  ['the remnant of its ballast', true],
+])('a node whose disk fills at the commit uses %s to serve the new groups', async (_, isReleased) => {
+  cluster = await SplitCluster.start(3, { ballastBytes: 2 ** 20 });
+  await cluster.put('n1', ['first']);
+  await cluster.clock.advanceAsync(2000);
+  const { disk, parts } = cluster.nodes.n2;
+  const { onOperation } = disk;
+  const fill = async (): Promise<void> => {
+    disk.onOperation = onOperation;
+    // Other programs take the released space.
+    if (isReleased) {
+      parts.opened.log.releaseBallast();
+      await sleep(cluster.clock, 50);
+    }
+    disk.capacityBytes = Number.MAX_SAFE_INTEGER;
+    disk.capacityBytes -= await disk.freeBytes('/');
+  };
+  disk.onOperation = (operation) =>
+    cluster.splitOf('n2').phase === 'done' && operation.path.endsWith('meta.tmp') ? fill() : onOperation(operation);
+  await cluster.begin();
+  await cluster.until(() => disk.onOperation === onOperation);
+  await cluster.clock.advanceAsync(3000);
+  expect(cluster.nodes.n2.parts.router?.groupCount).toBe(NEW_GROUPS);
+  expect(await cluster.keys('n2')).toEqual(['first']);
 });

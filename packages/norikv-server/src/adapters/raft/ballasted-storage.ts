@@ -92,7 +92,7 @@ export class BallastedStorage implements RaftStorage {
     if (this.#isBlocked !== wasBlocked) this.onRefusal();
   }
 
-  /** Called when the tables have run out of space. Resolves with whether there was a ballast to release. */
+  /** Called when the tables or the meta file find no space. Resolves with whether there was a ballast to release. */
   releaseBallast(): Promise<boolean> {
     return this.#onDiskFull(undefined);
   }

@@ -31,8 +31,8 @@ export interface BallastOptions {
  * groups might have no leader to serve reads.
  *
  * Deleting the file is not enough, because flushes, other workers and other programs compete for the released space. So
- * a second file, the *remnant*, takes a part of it back, and shrinks only for the log. It also tells a restarted node
- * that the ballast is released.
+ * a second file, the *remnant*, takes a part of it back, and shrinks only for the log and the commit of a split. It
+ * also tells a restarted node that the ballast is released.
  *
  *     absent → present ⇄ released      absent: the node has just started, or there was never enough space
  */

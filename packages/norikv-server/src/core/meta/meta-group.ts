@@ -32,6 +32,8 @@ const NO_STATE = new MetaState();
 
 type AppliedPosition = GroupPosition & { readonly config: GroupConfig };
 
+const isDiskFull = (error: unknown): boolean => error instanceof NodeError && error.code === 'RESOURCE_EXHAUSTED';
+
 /** The context of a local proposal, which receives its result. */
 export class MetaProposal {
   constructor(
@@ -78,6 +80,8 @@ export class MetaGroup implements ReplicatedStateMachine {
   #dirty = false;
   #saving: Promise<void> | undefined;
   #isClosed = false;
+  /** Called when a save finds the disk full. */
+  onDiskFull: () => void = () => {};
 
   private constructor(file: MetaFile, clock: Clock) {
     this.#file = file;
@@ -232,13 +236,22 @@ export class MetaGroup implements ReplicatedStateMachine {
     this.#savedUsersRevision = state.users.revision;
   }
 
+  async #write(bytes: Uint8Array): Promise<void> {
+    try {
+      await this.#file.save(bytes);
+    } catch (error) {
+      if (isDiskFull(error)) this.onDiskFull();
+      throw error;
+    }
+  }
+
   /** A received snapshot must be durable before the log restarts after it. */
   async #saveWhenSpaceIsFree(bytes: Uint8Array): Promise<void> {
     for (;;) {
       try {
-        return await this.#file.save(bytes);
+        return await this.#write(bytes);
       } catch (error) {
-        if (this.#isClosed || !(error instanceof NodeError && error.code === 'RESOURCE_EXHAUSTED')) throw error;
+        if (this.#isClosed || !isDiskFull(error)) throw error;
         await sleepUnref(this.#clock, SPACE_INTERVAL_MS);
       }
     }
@@ -262,7 +275,7 @@ export class MetaGroup implements ReplicatedStateMachine {
       const { index } = this.#position;
       const { revision } = this.#state.users;
       try {
-        await this.#file.save(encodeMetaFile(this.#position, this.#state));
+        await this.#write(encodeMetaFile(this.#position, this.#state));
         this.#savedIndex = Math.max(this.#savedIndex, index);
       } catch {
         // Nothing is lost: the log keeps what the file lacks, and the next change tries again.
@@ -275,12 +288,17 @@ export class MetaGroup implements ReplicatedStateMachine {
     }
   }
 
-  /** Resolves when the file has the entry at `index`. Repeats a save that fails. @throws the reason of the signal */
-  async whenSaved(index: number, signal: AbortSignal): Promise<void> {
+  /**
+   * Resolves when the file has the entry at `index`. Repeats a save that fails.
+   * @param makeRoom runs before each repetition
+   * @throws the reason of the signal
+   */
+  async whenSaved(index: number, signal: AbortSignal, makeRoom?: () => Promise<unknown>): Promise<void> {
     await this.#saving;
     while (this.#savedIndex < index) {
       signal.throwIfAborted();
       if (this.#saving === undefined) await sleep(this.#clock, SAVE_RETRY_MS, signal);
+      if (makeRoom !== undefined) await makeRoom();
       if (this.#saving === undefined && this.#position !== undefined) this.#save();
       await this.#saving;
     }

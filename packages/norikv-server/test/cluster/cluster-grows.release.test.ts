@@ -4,7 +4,7 @@
 import { once } from 'node:events';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { IS_LONG, IS_SOAK, Rng, seedFromEnv } from 'nori-testkit';
+import { IS_LONG, IS_SOAK, Rng, seedFromEnv, sleep } from 'nori-testkit';
 import { NoriClient } from 'norikv-client';
 import { beforeEach, expect, onTestFinished, test } from 'vitest';
 import { skipping } from '../../../../test/support/prerequisites.js';
@@ -23,6 +23,7 @@ import { WholeTransactions } from './workload/whole-transactions.js';
 const KEYS = 300;
 /** Allows for a slow machine. */
 const TIMEOUT_MS = 150_000;
+const FAULTY_MOVES_MS = 30_000;
 const keys = Array.from({ length: KEYS }, (_, i) => `key ${i}`);
 
 let cluster: ServerCluster;
@@ -197,7 +198,7 @@ test.runIf(IS_SOAK)(
       // It refuses while a replica is down.
       await until('the split is done', async () => (await norikv(['split'], { env })).code === 0);
       log('the split is done');
-      await until('all nodes have replicas', async () => (await holders()) === all.length);
+      await sleep(FAULTY_MOVES_MS);
     };
     const round = (name: string, kinds, steps): Promise<void> => {
       const parts = kinds.map((Kind) => new Kind(cluster, rng.fork(), name));
@@ -211,7 +212,11 @@ test.runIf(IS_SOAK)(
       'three nodes': () => grow(3, [[killed], [responsesLost]]),
       'nine nodes': () => grow(9),
     });
-    await round('split', parts, { split: () => underFaults(split()) });
+    await round('split', parts, {
+      split: () => underFaults(split()),
+      // Rebalancing pauses while a node is down, so it need not end under faults.
+      moves: () => until('all nodes have replicas', async () => (await holders()) === all.length),
+    });
 
     const rowsOf = (text: string): string[] =>
       text

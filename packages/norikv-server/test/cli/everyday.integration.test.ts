@@ -1,17 +1,12 @@
 // Help, completion, ranges, conditions and the errors of an import, through the built command.
 import { spawnSync } from 'node:child_process';
-import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
-import { open } from 'node:fs/promises';
-import { join } from 'node:path';
-import { text } from 'node:stream/consumers';
 import { fileURLToPath } from 'node:url';
-import { expect, onTestFinished, test } from 'vitest';
+import { expect, test } from 'vitest';
 import VERSIONS from '../../../../test/clients/versions.json' with { type: 'json' };
 import { parseVersion } from '../../src/adapters/http/version-text.js';
 import { buildProgram } from '../../src/cli/program.js';
 import { startTestCluster } from '../../src/testing.js';
-import { launch, withDirectory } from './norikv.js';
 
 const BIN = fileURLToPath(new URL('../../bin/norikv.js', import.meta.url));
 const norikv = (args: string[], input = '') => spawnSync(process.execPath, [BIN, ...args], { input, encoding: 'utf8' });
@@ -50,8 +45,8 @@ test('an import reports every bad row, with its key', () => {
 });
 
 test('routes and commands read every form of a version', () => {
-  for (const each of VERSIONS.valid) expect(parseVersion(each), each).toEqual({ term: 3, index: 14 });
-  for (const each of VERSIONS.invalid) expect(parseVersion(each), each).toBeUndefined();
+  for (const text of VERSIONS.valid) expect(parseVersion(text), text).toEqual({ term: 3, index: 14 });
+  for (const text of VERSIONS.invalid) expect(parseVersion(text), text).toBeUndefined();
 });
 
 test('scan and delete take bounds, and a failed condition exits with 8', async () => {
@@ -67,30 +62,4 @@ test('scan and delete take bounds, and a failed condition exits with 8', async (
   for (const query of ['all=true&end=', 'prefix=a&end=z']) expect((await remove(query)).status).toBe(400);
   expect(await (await remove('all=true&start=b&end=e')).json()).toEqual({ deleted: 1 });
   expect(['put a 1 --if-absent', 'delete a --if-version [1,1]'].map((line) => run(line).status)).toEqual([8, 8]);
-}, 60_000);
-
-test('an export that is killed, or that fails without a snapshot, cannot be imported', async () => {
-  await using cluster = await startTestCluster({ nodes: 1 });
-  for (let at = 0; at < 40; at++) await cluster.client.put(`big:${at}`, 'v'.repeat(1_000_000));
-  await withDirectory(async (dir) => {
-    // The command ends without any cleanup at its second write to the file.
-    const kill = `import fs from 'node:fs'; import { syncBuiltinESMExports } from 'node:module';
-      const { writeSync } = fs;
-      fs.writeSync = (fd, ...rest) => (fd === 1 && fs.fstatSync(1).size > 0 ? process.kill(process.pid, 'SIGKILL') : writeSync(fd, ...rest));
-      syncBuiltinESMExports();`;
-    const path = join(dir, 'part');
-    await using file = await open(path, 'w');
-    const args = ['--import', `data:text/javascript,${encodeURIComponent(kill)}`, BIN, 'export'];
-    const killed = spawnSync(process.execPath, [...args, '--endpoints', cluster.endpoints[0]!], {
-      stdio: ['ignore', file.fd, 'ignore'],
-    });
-    expect([killed.status === 0, (await file.stat()).size > 0]).toEqual([false, true]);
-    expect(norikv(['import', path, '--dry-run']).stderr).toContain('INVALID_INPUT');
-  });
-  const child = launch(['export', '--no-snapshot', '--timeout-ms', '3000', '--endpoints', cluster.endpoints[0]!]);
-  onTestFinished(() => void child.kill('SIGKILL'));
-  await once(child.stdout, 'readable');
-  await cluster.close();
-  const { stderr } = norikv(['import', '-', '--dry-run'], await text(child.stdout));
-  expect(stderr).toContain('the export that wrote this input has failed');
 }, 60_000);

@@ -1,4 +1,6 @@
 // Runs `norikv export`. Rows go to stdout in every output format, so the count goes to stderr.
+import { fstatSync, ftruncate } from 'node:fs';
+import { promisify } from 'node:util';
 import { nodeFileSystem, systemClock } from 'nori-io';
 import type { KeyRow } from '../../backup/key-row.js';
 import { exportLines, INCOMPLETE_LINE } from '../../backup/transfer/export-lines.js';
@@ -28,10 +30,14 @@ const exitOnStopSignal = (progress: ProgressLine, onStop: () => void): void =>
     exitEarly(exitCode);
   });
 
-const writeRows = (text: string): Promise<void> =>
-  writeOut(text).catch((error: Error) => {
+/** A failed write to a file is taken back, because a full disk could have cut it off between two rows. */
+const writeRows = async (text: string): Promise<void> => {
+  const before = fstatSync(process.stdout.fd);
+  await writeOut(text).catch(async (error: Error) => {
+    if (before.isFile()) await promisify(ftruncate)(process.stdout.fd, before.size).catch(() => {});
     throw new CommandFailure('OUTPUT_FAILED', `Cannot write to stdout (${error.message}).`);
   });
+};
 
 /** @param source a backup, or how to read the cluster */
 export const runExport = async (
@@ -48,7 +54,10 @@ export const runExport = async (
     if (output === 'ended') return;
     const previousEnd = output === 'started' ? ROW_END : '';
     output = 'started';
-    await writeRows(previousEnd + text.slice(0, -ROW_END.length));
+    await writeRows(previousEnd + text.slice(0, -ROW_END.length)).catch((error: unknown) => {
+      output = 'ended';
+      throw error;
+    });
   };
   const markIncomplete = (): void => {
     if (output === 'started') writeOut(ROW_END + INCOMPLETE_LINE).catch(() => {});

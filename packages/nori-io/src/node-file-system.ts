@@ -170,7 +170,9 @@ export const nodeFileSystem: FileSystem = Object.freeze({
     guarded('sync directory', target, async () => {
       const directory = await openHandle(target, 'r').catch((error: unknown) => {
         // Windows would refuse the sync anyway, so a directory that is busy or cannot be opened loses nothing.
-        if (process.platform !== 'win32' || (error as NodeJS.ErrnoException).code === 'ENOENT') throw error;
+        // Opening a root in the long form can fail with ENOENT, although the drive exists.
+        const isMissing = (error as NodeJS.ErrnoException).code === 'ENOENT' && parentOf(target) !== target;
+        if (process.platform !== 'win32' || isMissing) throw error;
       });
       if (!directory) return;
       try {

@@ -1,6 +1,6 @@
 // Scans over many tombstones in one shard, as a queue workload leaves them.
 import { systemClock } from 'nori-io';
-import { afterAll, beforeAll, expect, test } from 'vitest';
+import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { type Fixture, openFixture, put, remove, scanAll, utf8 } from '../fixture.js';
 
 const KEYS = 8000;
@@ -9,13 +9,15 @@ let fixture: Fixture;
 let turns = 0;
 /** Each clock reading advances the time, however fast the machine is. */
 let looks = 0;
+/** Real time does not count during a scan, because a busy machine can pause it. */
+let frozenMs: number | undefined;
 
 beforeAll(async () => {
   const nextTurn: typeof systemClock.nextTurn = (callback) => {
     turns++;
     return systemClock.nextTurn(callback);
   };
-  const monotonic = (): number => systemClock.monotonic() + ++looks / 10;
+  const monotonic = (): number => (frozenMs ?? systemClock.monotonic()) + ++looks / 10;
   // Keep everything in the memtable: compaction would remove the tombstones.
   fixture = await openFixture({ clock: { ...systemClock, nextTurn, monotonic }, memtableBytes: 64 * 1024 * 1024 });
 });
@@ -31,6 +33,8 @@ test.each(CASES)('only the first scan over deleted keys yields to the event loop
   await Promise.all(keys.slice(1, -1).map((key) => remove(node, key)));
   const ends = [keys[0], keys.at(-1)].map((key) => [key, 'x']);
   if (options.reverse) ends.reverse();
+  frozenMs = systemClock.monotonic();
+  onTestFinished(() => (frozenMs = undefined));
   for (const isFirst of [true, false]) {
     turns = 0;
     expect(await scanAll(node, { ...options, prefix: utf8(prefix) })).toEqual(ends);

@@ -118,8 +118,9 @@ const datesProblem = (
       return `${what} expired at ${dateOf(notAfterMs(certificate))}; ${fix}`;
     }
     if (nowMs < notBeforeMs(certificate)) {
+      // A reload logs each different message, so this one must not contain the present time.
       return (
-        `${what} is not valid before ${dateOf(notBeforeMs(certificate))}, and it is now ${dateOf(nowMs)}; ` +
+        `${what} is not valid before ${dateOf(notBeforeMs(certificate))}; ` +
         'correct the clock of this machine or of the one that issued it, or wait'
       );
     }

@@ -197,11 +197,14 @@ describe('reloading', () => {
   });
 
   test('takes a certificate once it becomes valid, although no file changes', async () => {
-    const { credentials, replace, first, time } = await start();
+    const { credentials, replace, first, time, lines } = await start();
     const notBeforeMs = Date.now() - 60_000;
     time.aheadMs = -120_000;
     await replace(await leafFiles(ca, { notBeforeMs }));
+    time.aheadMs += 5000;
+    await credentials.reload();
     expect(credentials.current).toBe(first);
+    expect(lines).toHaveLength(1);
     time.aheadMs = 0;
     await credentials.reload();
     expect(credentials.current.tls).not.toBe(first.tls);

@@ -1,6 +1,7 @@
 // Follows docs/operations/production.md with its own host names, over real ssh and sudo, and makes an operator's slips.
 import { execFileSync } from 'node:child_process';
 import { platform } from 'node:os';
+import { IS_SOAK } from 'nori-testkit';
 import { expect, test } from 'vitest';
 import { hasReleased } from '../../scripts/releases.mjs';
 import { runInShell, shellBlocks, untilReady } from '../support/manual-shell.js';
@@ -55,54 +56,68 @@ test.skipIf(lacksMachines)('the checklist, a rolling restart and a restore', { t
   expect(await run(`on db1 'grep -rl shop:1 /var/lib/norikv /mnt/backups || find /run -name "norikv.*"'`)).toBe('');
 });
 
-test.skipIf(lacksMachines)('a restore resumes, is undone, and follows another', { timeout: 900_000 }, async () => {
-  const { run, fails } = await startSshMachines();
-  const prepare = `norikv prepare db1.internal\n${FEW_GROUPS}cp certs/root.token backup.token`;
-  const first = clusterIdOf(await run(`${PACK}${prepare}; norikv prepare ${BACKUP_TO}${START}`));
-  await fails(`on db1 'umount /mnt/backups; systemctl restart norikv-backup || journalctl; exit 1'`, 'is not mounted');
-  // The first backup is damaged, and the second is whole.
-  await run(`on db1 'mount /mnt/backups'; ${BACK_UP}on db1 'truncate -s -1 /mnt/backups/norikv/objects/*'
+test.skipIf(!IS_SOAK || lacksMachines)(
+  'a restore resumes, is undone, and follows another',
+  { timeout: 900_000 },
+  async () => {
+    const { run, fails } = await startSshMachines();
+    const prepare = `norikv prepare db1.internal\n${FEW_GROUPS}cp certs/root.token backup.token`;
+    const first = clusterIdOf(await run(`${PACK}${prepare}; norikv prepare ${BACKUP_TO}${START}`));
+    await fails(
+      `on db1 'umount /mnt/backups; systemctl restart norikv-backup || journalctl; exit 1'`,
+      'is not mounted',
+    );
+    // The first backup is damaged, and the second is whole.
+    await run(`on db1 'mount /mnt/backups'; ${BACK_UP}on db1 'truncate -s -1 /mnt/backups/norikv/objects/*'
     norikv put shop:1 paid; ${BACK_UP}norikv put shop:1 shipped`);
-  // The start fails, after the last backup and the exchange of the data.
-  await fails(`on db1 'mkdir -p /etc/norikv.yaml.new/norikv.yaml'; ${restore(`--confirm ${first}`)}`, 'is unfinished');
-  await fails(`on db1 'rm -r /etc/norikv.yaml.new'; ${install('cluster')}`, 'restore-cluster was interrupted');
-  const second = clusterIdOf(await run(restore()));
-  expect(await run('norikv get shop:1')).toBe('paid');
+    // The start fails, after the last backup and the exchange of the data.
+    await fails(
+      `on db1 'mkdir -p /etc/norikv.yaml.new/norikv.yaml'; ${restore(`--confirm ${first}`)}`,
+      'is unfinished',
+    );
+    await fails(`on db1 'rm -r /etc/norikv.yaml.new'; ${install('cluster')}`, 'restore-cluster was interrupted');
+    const second = clusterIdOf(await run(restore()));
+    expect(await run('norikv get shop:1')).toBe('paid');
 
-  await run(`norikv restore-cluster --switch-to ${first} --confirm ${second} --no-last-backup`);
-  await run(`on db1 'systemctl stop norikv; find /var/lib/norikv -mindepth 1 -delete'; ${restore()}`);
-  expect(await run('norikv get shop:1')).toBe('shipped');
-});
+    await run(`norikv restore-cluster --switch-to ${first} --confirm ${second} --no-last-backup`);
+    await run(`on db1 'systemctl stop norikv; find /var/lib/norikv -mindepth 1 -delete'; ${restore()}`);
+    expect(await run('norikv get shop:1')).toBe('shipped');
+  },
+);
 
-test.skipIf(lacksMachines)('a continuous backup, a restore beside it, and a copy', { timeout: 900_000 }, async () => {
-  const { run, fails } = await startSshMachines();
-  const first = clusterIdOf(await run(`${PACK}norikv prepare db1.internal\n${START}`));
-  const scheduled = await run(`${USERS}norikv prepare --bootstrap never --continuous ${BACKUP_TO}norikv deploy`);
-  expect(scheduled).not.toContain('--restart');
-  const untilBackups = (count: number): string =>
-    `until [ "$(on db1 'grep -c ^OK /var/log/follower')" -ge ${count} ]; do sleep 1; done\n`;
-  const follower = `on db1 'cat /run/follower'`;
-  const pid = await run(untilBackups(1) + follower);
-  expect(await run(`norikv deploy > /dev/null; ${follower}`)).toBe(pid);
-  await run(`norikv put shop:1 shipped; ${BACK_UP}${restore(`--confirm ${first}`)}${untilBackups(2)}`);
-  expect(await run('norikv get shop:1')).toBe('shipped');
-  expect(
-    await run(
-      `norikv key add backup.key; norikv deploy; ${untilBackups(3)}${BACK_UP}${REHEARSAL.replace('stored', '.')}`,
-    ),
-  ).toMatch(/^shipped$/m);
-  await run('norikv prepare --no-continuous; norikv deploy; [ ! -e /srv/db1/run/follower ]');
+test.skipIf(!IS_SOAK || lacksMachines)(
+  'a continuous backup, a restore beside it, and a copy',
+  { timeout: 900_000 },
+  async () => {
+    const { run, fails } = await startSshMachines();
+    const first = clusterIdOf(await run(`${PACK}norikv prepare db1.internal\n${START}`));
+    const scheduled = await run(`${USERS}norikv prepare --bootstrap never --continuous ${BACKUP_TO}norikv deploy`);
+    expect(scheduled).not.toContain('--restart');
+    const untilBackups = (count: number): string =>
+      `until [ "$(on db1 'grep -c ^OK /var/log/follower')" -ge ${count} ]; do sleep 1; done\n`;
+    const follower = `on db1 'cat /run/follower'`;
+    const pid = await run(untilBackups(1) + follower);
+    expect(await run(`norikv deploy > /dev/null; ${follower}`)).toBe(pid);
+    await run(`norikv put shop:1 shipped; ${BACK_UP}${restore(`--confirm ${first}`)}${untilBackups(2)}`);
+    expect(await run('norikv get shop:1')).toBe('shipped');
+    expect(
+      await run(
+        `norikv key add backup.key; norikv deploy; ${untilBackups(3)}${BACK_UP}${REHEARSAL.replace('stored', '.')}`,
+      ),
+    ).toMatch(/^shipped$/m);
+    await run('norikv prepare --no-continuous; norikv deploy; [ ! -e /srv/db1/run/follower ]');
 
-  const copy = `norikv restore-cluster --from /mnt/backups/norikv --copy --archive ${ARCHIVE}`;
-  const files = `on db1 'find /mnt/backups -type f -exec cksum {} + | sort'`;
-  const before = await run(files);
-  const staging = 'cd ../staging; . ./client.env;';
-  await run(`mkdir ../staging; cp backup.key ${ARCHIVE} ../staging; cd ../staging; norikv prepare db4.internal`);
-  expect(clusterIdOf(await run(staging + copy)).slice(16)).not.toBe(first.slice(16));
-  expect(await run(`${staging} norikv get shop:1`)).toBe('shipped');
-  await fails(`${staging} norikv --token-file ../cluster/shop.token get shop:1`, 'UNAUTHENTICATED');
-  expect(await run(files)).toBe(before);
-});
+    const copy = `norikv restore-cluster --from /mnt/backups/norikv --copy --archive ${ARCHIVE}`;
+    const files = `on db1 'find /mnt/backups -type f -exec cksum {} + | sort'`;
+    const before = await run(files);
+    const staging = 'cd ../staging; . ./client.env;';
+    await run(`mkdir ../staging; cp backup.key ${ARCHIVE} ../staging; cd ../staging; norikv prepare db4.internal`);
+    expect(clusterIdOf(await run(staging + copy)).slice(16)).not.toBe(first.slice(16));
+    expect(await run(`${staging} norikv get shop:1`)).toBe('shipped');
+    await fails(`${staging} norikv --token-file ../cluster/shop.token get shop:1`, 'UNAUTHENTICATED');
+    expect(await run(files)).toBe(before);
+  },
+);
 
 const lacksRelease = lacksMachines || lacking(hasReleased('8e544579'), 'fetch the git history');
 

@@ -134,7 +134,7 @@ const canMount = await (async () => {
   return works;
 })();
 
-test.skipIf(skipping(!canMount, 'run as root on Linux, to mount a tmpfs'))(
+test.skipIf(!IS_SOAK || skipping(!canMount, 'run as root on Linux, to mount a tmpfs'))(
   'six nodes restore a backup that fits on none of their volumes',
   LONG,
   async () => {
@@ -162,26 +162,30 @@ test.skipIf(skipping(!canMount, 'run as root on Linux, to mount a tmpfs'))(
   },
 );
 
-test.skipIf(lacksSeaweedFs())('encrypted nodes with workers restore 24 groups as 72 from S3', LONG, async () => {
-  const s3 = await startSeaweedFs();
-  onTestFinished(s3.stop);
-  const env = { ...variablesFor(s3.endpoint), ...keyVariables(KEY_A) };
-  const cluster = await newCluster('db1:2,db2:2,db3', env);
-  const backups = `s3://${BUCKET}/many`;
-  const rows = await backUp(cluster.dir, backups, smallKeys, env, MANY_GROUPS);
-  writeFileSync(join(cluster.dir, 'data.key'), KEY_B, { mode: 0o600 });
-  const key = ['--data-encryption-key-file', join(cluster.dir, 'data.key')];
-  await cluster.plan(backups, ['--at', 'b1', '--replication-groups', '72']);
-  await cluster.restore(backups, cluster.ids, undefined, key);
-  expect(statSync(join(cluster.dir, 'db1/worker-1/store-0/meta')).mode & 0o077).toBe(0);
-  const again = [...cluster.restoreArgs(backups, 'db3'), ...key].map((arg) =>
-    arg === join(cluster.dir, 'db3') ? join(cluster.dir, 'again') : arg,
-  );
-  expect((await norikv(again, { env })).stderr).toContain('already been restored');
-  await cluster.start(...cluster.ids);
-  expect(await cluster.check()).toBe(0);
-  expect(await cluster.rows()).toEqual(rows);
-});
+test.skipIf(!IS_SOAK || lacksSeaweedFs())(
+  'encrypted nodes with workers restore 24 groups as 72 from S3',
+  LONG,
+  async () => {
+    const s3 = await startSeaweedFs();
+    onTestFinished(s3.stop);
+    const env = { ...variablesFor(s3.endpoint), ...keyVariables(KEY_A) };
+    const cluster = await newCluster('db1:2,db2:2,db3', env);
+    const backups = `s3://${BUCKET}/many`;
+    const rows = await backUp(cluster.dir, backups, smallKeys, env, MANY_GROUPS);
+    writeFileSync(join(cluster.dir, 'data.key'), KEY_B, { mode: 0o600 });
+    const key = ['--data-encryption-key-file', join(cluster.dir, 'data.key')];
+    await cluster.plan(backups, ['--at', 'b1', '--replication-groups', '72']);
+    await cluster.restore(backups, cluster.ids, undefined, key);
+    expect(statSync(join(cluster.dir, 'db1/worker-1/store-0/meta')).mode & 0o077).toBe(0);
+    const again = [...cluster.restoreArgs(backups, 'db3'), ...key].map((arg) =>
+      arg === join(cluster.dir, 'db3') ? join(cluster.dir, 'again') : arg,
+    );
+    expect((await norikv(again, { env })).stderr).toContain('already been restored');
+    await cluster.start(...cluster.ids);
+    expect(await cluster.check()).toBe(0);
+    expect(await cluster.rows()).toEqual(rows);
+  },
+);
 
 test('a node of another plan exits, a missing member catches up, and no member is restored twice', LONG, async () => {
   const cluster = await newCluster('db1,db2,db3');

@@ -1,7 +1,7 @@
 // Snapshots on real processes: many short ones while leaders move and nodes restart, and one long one under overwrites.
 import { readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
-import { Rng, roundsFromEnv, sleep, until } from 'nori-testkit';
+import { IS_SOAK, Rng, roundsFromEnv, sleep, until } from 'nori-testkit';
 import { expect, onTestFinished, test } from 'vitest';
 import { MANY_GROUPS, NO_BALLAST, ServerCluster, SPREAD } from './server-cluster.js';
 
@@ -75,10 +75,7 @@ const readBank = async (db, isOneScan) => {
   return await add(snapshot.scan({ prefix: 'bank:account:', reverse: true }));
 };
 
-test.each([
-  ['spread', 1],
-  ['gather', 2],
-])(
+test.each([['spread', 1], ...(IS_SOAK ? [['gather', 2]] : [])])(
   `with %s and %i workers, ${AUDITS} audits are exact, and only a restart fails one`,
   async (placement, workers) => {
     const args = [...MANY_GROUPS, ...NO_BALLAST, '--leader-placement', placement];

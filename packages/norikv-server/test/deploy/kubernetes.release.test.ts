@@ -22,7 +22,7 @@ import { createInterface } from 'node:readline';
 import { json } from 'node:stream/consumers';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
-import { freePort } from 'nori-testkit';
+import { freePort, IS_SOAK } from 'nori-testkit';
 import { NoriClient } from 'norikv-client';
 import { expect, onTestFailed, onTestFinished, test } from 'vitest';
 import { readText, root } from '../../../../test/support/workspace.js';
@@ -244,91 +244,99 @@ test.skipIf(platform() !== 'linux')('the commands of the page operate a cluster'
   expect(failures.filter((line) => !/^norikv-[34] exit code 4: .*NODE_REMOVED/.test(line))).toEqual([]);
 });
 
-test.skipIf(platform() !== 'linux')('no command of the page stops a second pod', { timeout: 600_000 }, async () => {
-  const { cluster, shell } = await startKubernetes();
-  await shell([...blocksOf('Install'), ...blocksOf('Connect')].join(''));
-  const writer = await startWriter(cluster);
-  const replaced = (): string[] => cluster.history.slice(3).map(({ options }) => options.name);
-  const config = join(cluster.dir, 'deploy/kubernetes/config.yaml');
-  const settings = readFileSync(config, 'utf8');
+test.runIf(IS_SOAK && platform() === 'linux')(
+  'no command of the page stops a second pod',
+  { timeout: 600_000 },
+  async () => {
+    const { cluster, shell } = await startKubernetes();
+    await shell([...blocksOf('Install'), ...blocksOf('Connect')].join(''));
+    const writer = await startWriter(cluster);
+    const replaced = (): string[] => cluster.history.slice(3).map(({ options }) => options.name);
+    const config = join(cluster.dir, 'deploy/kubernetes/config.yaml');
+    const settings = readFileSync(config, 'utf8');
 
-  // The lowest pod is down, and a broken setting keeps its successor down.
-  await cluster.pods.get('norikv-0')!.delete('SIGKILL');
-  await writer.check();
-  expect(await shell(`POD=norikv-2\n${blocksOf('Lost volume')[0]}`, 1)).toContain('not safe to stop');
-  writeFileSync(config, `${settings}  NORIKV_MEMTABLE_MB: plenty\n`);
-  expect(await shell(`TIMEOUT_S=15 ${ROLLOUT}`, 1)).toContain('incomplete: norikv-0 is not ready');
-  expect(replaced()).toEqual(['norikv-0']);
-  await writer.check();
+    // The lowest pod is down, and a broken setting keeps its successor down.
+    await cluster.pods.get('norikv-0')!.delete('SIGKILL');
+    await writer.check();
+    expect(await shell(`POD=norikv-2\n${blocksOf('Lost volume')[0]}`, 1)).toContain('not safe to stop');
+    writeFileSync(config, `${settings}  NORIKV_MEMTABLE_MB: plenty\n`);
+    expect(await shell(`TIMEOUT_S=15 ${ROLLOUT}`, 1)).toContain('incomplete: norikv-0 is not ready');
+    expect(replaced()).toEqual(['norikv-0']);
+    await writer.check();
 
-  // The next rollout repairs it. It fails again midway, while Kubernetes still takes it for ready.
-  writeFileSync(config, settings);
-  const log = join(cluster.dir, 'rollout.log');
-  const rollout = shell(`exec > rollout.log 2>&1\n${ROLLOUT}`);
-  await expect.poll(() => readFileSync(log, 'utf8'), { ...POLL, interval: 10 }).toContain('Replaced norikv-2');
-  const failed = cluster.pods.get('norikv-0')!;
-  await failed.delete('SIGKILL');
-  Object.defineProperty(failed, 'isReady', { get: () => true, set: () => {} });
-  const offset = readFileSync(log, 'utf8').length;
-  await expect.poll(() => readFileSync(log, 'utf8').slice(offset), POLL).toContain('Waiting: norikv:');
-  await writer.check();
-  expect(replaced()).toEqual(['norikv-0', 'norikv-0', 'norikv-2']);
+    // The next rollout repairs it. It fails again midway, while Kubernetes still takes it for ready.
+    writeFileSync(config, settings);
+    const log = join(cluster.dir, 'rollout.log');
+    const rollout = shell(`exec > rollout.log 2>&1\n${ROLLOUT}`);
+    await expect.poll(() => readFileSync(log, 'utf8'), { ...POLL, interval: 10 }).toContain('Replaced norikv-2');
+    const failed = cluster.pods.get('norikv-0')!;
+    await failed.delete('SIGKILL');
+    Object.defineProperty(failed, 'isReady', { get: () => true, set: () => {} });
+    const offset = readFileSync(log, 'utf8').length;
+    await expect.poll(() => readFileSync(log, 'utf8').slice(offset), POLL).toContain('Waiting: norikv:');
+    await writer.check();
+    expect(replaced()).toEqual(['norikv-0', 'norikv-0', 'norikv-2']);
 
-  await cluster.deletePods(['norikv-0']);
-  await rollout;
-  expect(replaced().slice(3)).toEqual(['norikv-0', 'norikv-1']);
-  await writer.check();
-});
+    await cluster.deletePods(['norikv-0']);
+    await rollout;
+    expect(replaced().slice(3)).toEqual(['norikv-0', 'norikv-1']);
+    await writer.check();
+  },
+);
 
-test.skipIf(platform() !== 'linux')('restore.sh survives slips and two disasters', { timeout: 600_000 }, async () => {
-  const { cluster, shell } = await startKubernetes();
-  const follow = (heading: string): Promise<string> => shell(blocksOf(heading).join(''));
-  const status = () => membersOf(cluster);
-  for (const heading of ['Encrypt', 'Install', 'Connect']) await follow(heading);
-  const { clusterId } = await status();
-  const writer = await startWriter(cluster);
-  await writer.check();
-  await writer.stop();
-  await follow('Back up');
-  expect((await cluster.jobs.get('first-backup'))!.log).toMatch(/prun/i);
-  const stored = join(cluster.volumeOf('norikv-backups'), 'norikv/objects');
-  // Every byte, because the backup does not need those of a snapshot that it retried.
-  const flipBits = (): void => {
-    for (const name of readdirSync(stored)) {
-      const flipped = readFileSync(join(stored, name)).map((byte) => byte ^ 1);
-      writeFileSync(join(stored, name), flipped);
-    }
-  };
-  const RESTORE = blocksOf('Restore')[0]!.trim();
-  flipBits();
-  expect(await shell(RESTORE, 1)).toMatch(/BACKUP_CORRUPT.*No data was changed/s);
-  flipBits();
-  const dataKey = cluster.get('ConfigMap', 'norikv-data-key');
-  await cluster.delete('ConfigMap', 'norikv-data-key');
-  expect(await shell(RESTORE, 1)).toMatch(/encrypted at rest.*No data was changed/s);
-  await cluster.apply([dataKey]);
-  expect(cluster.get('CronJob', 'norikv-backup').spec.suspend).toBe(false);
-  expect(cluster.history.filter(({ options }) => options.name === 'norikv-0')).toHaveLength(1);
+test.runIf(IS_SOAK && platform() === 'linux')(
+  'restore.sh survives slips and two disasters',
+  { timeout: 600_000 },
+  async () => {
+    const { cluster, shell } = await startKubernetes();
+    const follow = (heading: string): Promise<string> => shell(blocksOf(heading).join(''));
+    const status = () => membersOf(cluster);
+    for (const heading of ['Encrypt', 'Install', 'Connect']) await follow(heading);
+    const { clusterId } = await status();
+    const writer = await startWriter(cluster);
+    await writer.check();
+    await writer.stop();
+    await follow('Back up');
+    expect((await cluster.jobs.get('first-backup'))!.log).toMatch(/prun/i);
+    const stored = join(cluster.volumeOf('norikv-backups'), 'norikv/objects');
+    // Every byte, because the backup does not need those of a snapshot that it retried.
+    const flipBits = (): void => {
+      for (const name of readdirSync(stored)) {
+        const flipped = readFileSync(join(stored, name)).map((byte) => byte ^ 1);
+        writeFileSync(join(stored, name), flipped);
+      }
+    };
+    const RESTORE = blocksOf('Restore')[0]!.trim();
+    flipBits();
+    expect(await shell(RESTORE, 1)).toMatch(/BACKUP_CORRUPT.*No data was changed/s);
+    flipBits();
+    const dataKey = cluster.get('ConfigMap', 'norikv-data-key');
+    await cluster.delete('ConfigMap', 'norikv-data-key');
+    expect(await shell(RESTORE, 1)).toMatch(/encrypted at rest.*No data was changed/s);
+    await cluster.apply([dataKey]);
+    expect(cluster.get('CronJob', 'norikv-backup').spec.suspend).toBe(false);
+    expect(cluster.history.filter(({ options }) => options.name === 'norikv-0')).toHaveLength(1);
 
-  // The last backup is b2, and the new cluster's first one b3.
-  const confirmed = `${RESTORE} --confirm ${clusterId}`;
-  expect(await shell(`admin put shop:late yes\n${confirmed}`)).toMatch(
-    /OK b2.*the only member.*OK b3.*OK restored b1/s,
-  );
-  await writer.check();
-  const second = (await status()).clusterId;
-  const volume = cluster.volumeOf('data-norikv-1');
-  const kept = readdirSync(volume).find((name) => name.startsWith('.before-restore-'));
-  expect(readFileSync(join(volume, kept, 'NORIKV'), 'utf8')).toContain(clusterId);
-  expect(await shell(confirmed, 1)).toMatch(new RegExp(`Backup b3 .*--confirm ${second}. No data was changed`, 's'));
+    // The last backup is b2, and the new cluster's first one b3.
+    const confirmed = `${RESTORE} --confirm ${clusterId}`;
+    expect(await shell(`admin put shop:late yes\n${confirmed}`)).toMatch(
+      /OK b2.*the only member.*OK b3.*OK restored b1/s,
+    );
+    await writer.check();
+    const second = (await status()).clusterId;
+    const volume = cluster.volumeOf('data-norikv-1');
+    const kept = readdirSync(volume).find((name) => name.startsWith('.before-restore-'));
+    expect(readFileSync(join(volume, kept, 'NORIKV'), 'utf8')).toContain(clusterId);
+    expect(await shell(confirmed, 1)).toMatch(new RegExp(`Backup b3 .*--confirm ${second}. No data was changed`, 's'));
 
-  // A second disaster takes all volumes, and now every machine can mount the backups.
-  await shell(
-    'kubectl scale statefulset/norikv --replicas 0\nkubectl delete pvc data-norikv-0 data-norikv-1 data-norikv-2',
-  );
-  cluster.get('StatefulSet', 'norikv').spec.replicas = 3;
-  cluster.get('PersistentVolumeClaim', 'norikv-backups').spec.accessModes = ['ReadWriteMany'];
-  expect(await shell(RESTORE)).toMatch(/norikv-2 is one of 3 members.*OK restored b3/s);
-  await writer.check();
-  expect(await shell('admin check\nadmin get shop:late', 3)).toContain('EQUAL');
-});
+    // A second disaster takes all volumes, and now every machine can mount the backups.
+    await shell(
+      'kubectl scale statefulset/norikv --replicas 0\nkubectl delete pvc data-norikv-0 data-norikv-1 data-norikv-2',
+    );
+    cluster.get('StatefulSet', 'norikv').spec.replicas = 3;
+    cluster.get('PersistentVolumeClaim', 'norikv-backups').spec.accessModes = ['ReadWriteMany'];
+    expect(await shell(RESTORE)).toMatch(/norikv-2 is one of 3 members.*OK restored b3/s);
+    await writer.check();
+    expect(await shell('admin check\nadmin get shop:late', 3)).toContain('EQUAL');
+  },
+);

@@ -145,6 +145,15 @@ test('a node is incomplete while a snapshot keeps old values', async () => {
   expect([(await compact('n1')).results, await holders()]).toEqual([ALL_DONE, []]);
 });
 
+test('outwaits the snapshot that a callback transaction has just opened', async () => {
+  await start();
+  const txn = { checks: [], reads: [], writes: [], openView: 'transaction' };
+  const deadlineMs = cluster.clock.monotonic() + 20_000;
+  await cluster.settle(cluster.nodes.n1.forwarder.txn({ txn, identity: undefined, deadlineMs, cancelled: false }));
+  await change();
+  expect([(await compact('n1')).results, await holders()]).toEqual([ALL_DONE, []]);
+});
+
 test('names a node that is down, and compacts the others', async () => {
   await start();
   await change();

@@ -1,4 +1,5 @@
 import type { Clock } from 'nori-io';
+import { LIMITS } from 'norikv-protocol';
 import { asGroupId, countGroups, GROUP_COUNT_MAX, type GroupId } from '../../domain/cluster/groups.js';
 import { asNodeError, NodeError } from '../../domain/node-error.js';
 import type { CompactionMember, CompactProgress, CompactState } from '../../ports/compaction.js';
@@ -12,8 +13,10 @@ import { abortable, sleep, within } from '../time/waiting.js';
 export const RESERVATION_MS = 15_000;
 /** How long a poll waits for the result. */
 const POLL_MS = 500;
-/** How long a compaction waits for its replicas to catch up, and for snapshots and scans. It then goes on without. */
+/** How long a compaction waits for its replicas to catch up. It then goes on without. */
 const WAIT_MS = 10_000;
+/** The same for snapshots and scans. It outlasts the snapshot that callback transactions share (baselines.ts). */
+const SNAPSHOTS_WAIT_MS = 2 * LIMITS.txnViewMsMax;
 /** How long a leader waits for the time entries and sweeps of its groups. */
 const ADVANCE_MS = 2_000;
 const RETRY_MS = 50;
@@ -176,7 +179,7 @@ export class CompactionParticipant implements CompactionMember, StoreListener {
       if (dueMs > clock.monotonic()) await sleep(clock, dueMs - clock.monotonic(), signal);
       last = { doneBytes, atMs: clock.monotonic() };
     };
-    const { isHeld, hasExpired } = await storage.compact({ pace, signal, waitMs: WAIT_MS, expiredByMs });
+    const { isHeld, hasExpired } = await storage.compact({ pace, signal, waitMs: SNAPSHOTS_WAIT_MS, expiredByMs });
 
     // A replica that has arrived meanwhile may have brought the state from before a delete.
     const arrived = [...run.replaced].filter((group) => !timesMs.has(group));

@@ -1,34 +1,24 @@
 // Installs the packed package and runs the README example on three processes, without using the registry.
 import { type ChildProcess, execFile, spawn } from 'node:child_process';
-import { mkdir, mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises';
+import { mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
-import { delimiter, join } from 'node:path';
-import { fileURLToPath } from 'node:url';
+import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { transform } from 'esbuild';
 import { freePort, until } from 'nori-testkit';
 import { afterAll, beforeAll, expect, test } from 'vitest';
+import { npmInstall, packAll } from '../../../scripts/examples.mjs';
 import { WAIT } from './helpers/processes.js';
 
-const PACKAGES = fileURLToPath(new URL('../..', import.meta.url));
 const run = promisify(execFile);
 const processes: ChildProcess[] = [];
 let dir: string;
 
 beforeAll(async () => {
   dir = await mkdtemp(join(tmpdir(), 'nori-swim-packed-'));
-  const archives = join(dir, 'archives');
-  await mkdir(archives);
-  const PATH = [join(PACKAGES, '..', 'node_modules/.bin'), process.env.PATH].join(delimiter);
-  for (const name of ['nori-observe', 'nori-swim']) {
-    await run('pnpm', ['pack', '--pack-destination', archives], {
-      cwd: join(PACKAGES, name),
-      env: { ...process.env, PATH },
-    });
-  }
+  const archives = await packAll(join(dir, 'archives'), 'nori-swim');
   await writeFile(join(dir, 'package.json'), JSON.stringify({ name: 'example', private: true, type: 'module' }));
-  const files = (await readdir(archives)).map((file) => join(archives, file));
-  await run('npm', ['install', '--offline', '--no-audit', '--no-fund', ...files], { cwd: dir });
+  await npmInstall(dir, [...archives.values()]);
   const source = await readFile(new URL('./readme-example.ts', import.meta.url), 'utf8');
   const { code } = await transform(source, { loader: 'ts', format: 'esm', target: 'node26' });
   await writeFile(join(dir, 'example.mjs'), code);

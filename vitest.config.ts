@@ -66,11 +66,11 @@ class LongestFirst extends BaseSequencer {
 
 const passed = new Set(NORI_REPORTS ? passedFiles(NORI_REPORTS) : []);
 
-const isSelected = ({ path, tier, lane, soaks }: TestFile): boolean =>
+const isSelected = ({ path, tier, lane, hasLongForm, soaks }: TestFile): boolean =>
   path.startsWith(NORI_TEST_FOLDER) &&
   !passed.has(path) &&
   (!NORI_LANE || lane === NORI_LANE) &&
-  (tiers.includes(tier) || (soaks && tiers.includes('soak')));
+  (tiers.includes(tier) || (hasLongForm && tiers.includes('release')) || (soaks && tiers.includes('soak')));
 
 const selected = testFiles().filter(isSelected);
 const kinds = new Map(selected.map((file) => [nameOf(file), file]));

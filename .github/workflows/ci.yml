@@ -26,7 +26,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        suite: ${{ fromJSON((github.event_name == 'schedule' || inputs.release) && '["release", "soak"]' || '[""]') }}
+        suite: ${{ fromJSON((github.event_name == 'schedule' || inputs.release) && '["", "release", "soak"]' || '[""]') }}
     # Pull requests keep the name that branch protection knows.
     name: ${{ matrix.suite || 'test' }}
     runs-on: ubuntu-24.04

@@ -73,7 +73,7 @@ export const SUBSYSTEMS = {
     'full-volumes',
     'encrypted-storage/crashes',
   ],
-  tooling: ['check-languages', 'bench-ycsb'],
+  tooling: ['check-languages'],
   transactions: ['/snapshots.', 'lock', 'watch', 'views', 'coordination'],
   upgrade: ['upgrade', 'prepare-copy', 'operations-golden'],
   workers: ['/workers'],

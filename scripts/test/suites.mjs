@@ -79,19 +79,16 @@ export const SUITES = {
       { ...SDKS, after: LANGUAGES.name },
     ],
   },
+  // It adds to `ci`, and repeats no check or quick test that has no long form.
   release: {
     env: { NORI_LONG: '1' },
     subsystemTiers: ['e2e', 'sdks', 'release'],
     steps: [
       FULL_BUILD,
-      CHECKS,
       FULL_BUNDLE,
       ARCHIVES,
-      background(LANGUAGES),
-      UNIT,
-      INTEGRATION,
-      { ...tests('per-core', 'release'), after: LANGUAGES.name },
-      background(tests('background', 'integration,release')),
+      tests('per-core', 'release'),
+      background(tests('background', 'release')),
       ...clusters('e2e,sdks,release'),
     ],
   },

@@ -43,7 +43,7 @@ test.each([
   ['e2e', ['e2e']],
   ['sdks', ['sdks']],
   ['ci', ['unit', 'integration', 'e2e', 'sdks']],
-  ['release', ['unit', 'integration', 'e2e', 'sdks', 'release']],
+  ['release', ['e2e', 'sdks', 'release']],
   ['soak', ['soak']],
 ])('the suite %s runs each file of %j once', (suite, tiers) => {
   const steps = SUITES[suite].steps.flatMap(({ env }) => (env?.NORI_LANE === undefined ? [] : env));
@@ -56,6 +56,11 @@ test('every entry in the lists of lanes names a file', () => {
   const paths = files.map(({ path }) => path);
   const parts = Object.values(LISTS).flat();
   expect(parts.filter((part) => !paths.some((path) => path.includes(part)))).toEqual([]);
+});
+
+test('the release run repeats the quick tests that have a long form', () => {
+  expect(classified({ [FILE]: IMPORTS }).hasLongForm).toBe(false);
+  expect(classified({ [FILE]: IMPORTS, [HELPER]: `IS_${'LONG'}` }).hasLongForm).toBe(true);
 });
 
 test('the soak runs the files that have more rounds there', () => {

@@ -26,6 +26,7 @@ const NEEDS_PROCESS: readonly RegExp[] = [
 /** A helper is evaluated once per process, so its top-level hooks would apply only to the first file. */
 const TOP_LEVEL_HOOK = /^(before|after)(Each|All)\(/m;
 
+const HAS_LONG_FORM = /\bIS_LONG\b/;
 const HAS_ROUNDS = /\broundsFromEnv\(|\bIS_SOAK\b/;
 const HAS_SEED = /\bseedFromEnv\(|from 'fast-check'/;
 
@@ -38,6 +39,8 @@ export interface TestFile {
   readonly sharesWorker: boolean;
   /** Whether it may use package registries. */
   readonly downloads: boolean;
+  /** Whether the release run adds it to its tiers: it is a quick test with further cases there. */
+  readonly hasLongForm: boolean;
   /** Whether the soak runs it: it is in that tier, has more rounds there, or is a quick test with a seed. */
   readonly soaks: boolean;
 }
@@ -75,6 +78,7 @@ export const classify = (path: string, read: (path: string) => string = textOf):
     sharesWorker: !needsProcess && lane === 'per-core',
     // The tests of a package install only from archives.
     downloads: path.startsWith('test/') && !isQuick,
+    hasLongForm: isQuick && sources.some((text) => HAS_LONG_FORM.test(text)),
     soaks: tier === 'soak' || sources.some((text) => HAS_ROUNDS.test(text) || (isQuick && HAS_SEED.test(text))),
   };
 };

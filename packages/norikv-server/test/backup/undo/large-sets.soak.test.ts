@@ -18,8 +18,12 @@ const move = (db: NoriClient, from: string, to: readonly string[], by = 1) =>
     ],
   });
 
-describe('random interruptions of large sets', () => {
-  const ledgers = Array.from({ length: roundsFromEnv(8, 64) }, (_, at) => new Ledger(seedFromEnv() + at));
+/** The undos share an event loop with the nodes, so more at once would make connections time out. */
+const LEDGERS = 8;
+const ROUNDS = Array.from({ length: roundsFromEnv(1, 8) }, (_, round) => round);
+
+describe.each(ROUNDS)('random interruptions of large sets, round %i', (round) => {
+  const ledgers = Array.from({ length: LEDGERS }, (_, at) => new Ledger(seedFromEnv() + round * LEDGERS + at));
   const all = (work: (ledger: Ledger, at: number) => Promise<unknown>) => Promise.all(ledgers.map(work));
   /** Loses a request, or the answer to the one before it. */
   const interrupt = async (name: string, { prefix, steps }: Ledger, losesAnswer: boolean, choices = {}) => {
@@ -30,8 +34,9 @@ describe('random interruptions of large sets', () => {
 
   test.each([
     ['logs', () => {}],
-    ['gap', () => backUp('gap', '--full')],
-  ])('no good write is lost, and only whole transactions end a plan (%s) (rule 26)', async (name, afterRun) => {
+    ['gap', (name) => backUp(name, '--full')],
+  ])('no good write is lost, and only whole transactions end a plan (%s) (rule 26)', async (kind, afterRun) => {
+    const name = `${kind}${round}`;
     for (const ledger of ledgers) ledger.reset(name);
     await all((ledger) => ledger.open(good));
     await backUp(name);
@@ -42,7 +47,7 @@ describe('random interruptions of large sets', () => {
       await interrupt(name, ledger, at % 2 === 1);
       await ledger.pay(good, ledger.steps.between);
     });
-    await afterRun();
+    await afterRun(name);
 
     const check = async (ledger: Ledger, isBack: boolean, isInDoubt = false) => {
       const before = await ledger.read(good);
@@ -60,7 +65,7 @@ describe('random interruptions of large sets', () => {
       await ledger.pay(good, ledger.steps.afterwards);
       await interrupt(name, ledger, true, { isBack: true });
       // A gap hides who has written the keys of the request whose answer was lost.
-      await check(ledger, true, name === 'gap' && at % 2 === 1);
+      await check(ledger, true, kind === 'gap' && at % 2 === 1);
     });
   });
 });

@@ -1,7 +1,6 @@
 """The conformance driver (see clients/README.md). The first argument selects ``asyncio`` or ``threads``."""
 
 import asyncio
-import contextvars
 import inspect
 import json
 import math
@@ -24,7 +23,7 @@ THREADS = 64
 WAITING_OPS = ("watchNext", "lock", "lockLost")
 """These may never end, so they occupy no pooled thread and do not delay the exit."""
 OUTPUT = threading.Lock()
-DRIVER_FIELDS = ("action", "catch", "fail", "json", "name", "op", "outside", "try", "type", "versionsOf")
+DRIVER_FIELDS = ("action", "catch", "client", "fail", "json", "name", "op", "outside", "try", "type", "versionsOf")
 
 
 def encode(value: bytes) -> str:
@@ -79,12 +78,16 @@ def invoke(db: Any, op: str, request: Request) -> Any:
             raise CallbackError("the function failed")
         return str(1 if entry is None else int(entry.value) + 1)
 
-    async def increment_after_outside(entry: Entry | None) -> Any:
-        await resolved(invoke(db, request["outside"]["op"], request["outside"]))
+    async def increment_after_call(entry: Entry | None) -> Any:
+        if "outside" in request:
+            with db.outside():
+                await execute(db, request["outside"])
+        if "client" in request:
+            await execute(db, request["client"])
         return increment(entry)
 
-    if op == "update" and "outside" in request:
-        return db.update(function=lambda entry: adapted(db, increment_after_outside(entry)), **arguments(request))
+    if op == "update" and request.keys() & {"outside", "client"}:
+        return db.update(function=lambda entry: adapted(db, increment_after_call(entry)), **arguments(request))
     if op in JSON_OPS:
         return adapted(db, JSON_OPS[op](db, **arguments(request | {"timeoutMs": None})))
     if op in ("snapshot", "transact"):
@@ -107,6 +110,17 @@ def invoke(db: Any, op: str, request: Request) -> Any:
         return db.txn(checks=[LOCKS[request["name"]].check], writes=[norikv.Put(**arguments(request))])
     defaults: Request = {"function": increment} if op == "update" else {"ttl": None} if op == "touch" else {}
     return getattr(db, "try_lock" if request.get("try") else snake_case(op))(**defaults | arguments(request))
+
+
+async def execute(db: Any, request: Request) -> None:
+    """Executes a request inside a function, and raises its error."""
+    op = request["op"]
+    if op == "watchOpen":
+        WATCHES[request["name"]] = db.watch(**arguments(request))
+    elif op == "transact":
+        await Steps(db, request).commit()
+    else:
+        succeeded(op, request, await resolved(invoke(db, op, request)))
 
 
 def key_format(db: Any, request: Request) -> Any:
@@ -194,10 +208,13 @@ class Steps:
         finally:
             await resolved(snapshot.close())
 
+    async def commit(self) -> Any:
+        options = self.options | {"with_versions": self.versions_of is not None}
+        return await resolved(self.db.transact(lambda tx: adapted(self.db, self.run(tx)), **options))
+
     async def transact(self) -> Request:
         try:
-            options = self.options | {"with_versions": self.versions_of is not None}
-            results = await resolved(self.db.transact(lambda tx: adapted(self.db, self.run(tx)), **options))
+            results = await self.commit()
             if self.versions_of is None:
                 return {"results": results, "runs": self.runs}
             versions = [results.versions.get(b64decode(key)) for key in self.versions_of]
@@ -220,7 +237,10 @@ class Steps:
     async def step(self, view: Any, op: str, step: Request) -> Request:
         if op == "outside":
             if self.runs in step.get("inRuns", [1]) or step.get("always"):
-                await self.outside(step["request"], step.get("detached", False))
+                with self.db.outside():
+                    await execute(self.db, step["request"])
+        elif op == "client":
+            await execute(self.db, step["request"])
         elif op == "add":
             key = b64decode(step["key"])
             view.put_json(key, await resolved(view.get_json(key, 0)) + int(step["by"]))
@@ -236,13 +256,6 @@ class Steps:
             if op in ("get", "getMany", "scan", "page", "count"):
                 return ENCODERS[op](result)
         return {}
-
-    async def outside(self, request: Request, is_detached: bool) -> None:
-        async def execute() -> None:
-            await resolved(invoke(self.db, request["op"], request))
-
-        start = run_blocking if isinstance(self.db, Client) else asyncio.ensure_future
-        await resolved(contextvars.Context().run(start, execute()) if is_detached else execute())
 
 
 def next_of(watch: Any) -> Any:

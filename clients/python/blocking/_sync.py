@@ -90,7 +90,6 @@ class Client:
         engine = self._ready_engine()
         call.notify, call.waiter = _release, threading.Lock()
         call.waiter.acquire()
-        own = track(self, call) if ENCLOSING.get() else None
         try:
             engine.submit((call,))
             if not call.waiter.acquire(timeout=max(0, call.scope.deadline - monotonic())):
@@ -98,9 +97,6 @@ class Client:
         except BaseException as interruption:
             self._interrupted(engine, call, interruption)
             raise
-        finally:
-            if own is not None:
-                own.end()
         return call
 
 

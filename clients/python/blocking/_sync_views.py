@@ -7,7 +7,7 @@ class Transaction:
 
 
 def call_function(function: Callable[[Transaction], Any], client: _Client, transact: Transact, run: Run) -> Any:
-    with transact.reruns.in_function():
+    with run.function.entered():
         result = function(Transaction(client, run))
         run.end()
         run.check_finished(result)

@@ -2,7 +2,6 @@
 
 import asyncio
 import contextlib
-import contextvars
 import dataclasses
 import itertools
 import multiprocessing
@@ -412,54 +411,18 @@ class UnfinishedTest(ViewsTest):
         eventually(names_both)
 
 
-class OwnWritesTest(ViewsTest):
-    def test_writes_of_a_task_count_and_those_of_a_concurrent_caller_do_not(self) -> None:
-        async def body(db: norikv.AsyncClient) -> None:
-            async def charge(tx: norikv.AsyncTransaction) -> None:
-                tx.put_json(self.b, await tx.get_json(self.a))
-                await asyncio.gather(db.increment(self.a))
-
-            async def add(tx: norikv.AsyncTransaction) -> None:
-                tx.put_json(self.c, await tx.get_json(self.c) + 1)
-                await db.increment(self.key)
-
-            with self.assertRaisesRegex(InvalidArgumentError, f"{self.a}.*were applied"):
-                await db.transact(charge)
-            await asyncio.gather(*(db.transact(add) for _ in range(8)))
-
-        self.run_async(body)
-        self.assertEqual(self.values(), [3, 1, 9])
-
-    def test_a_thread_counts_only_with_the_context_of_the_function(self) -> None:
-        def attempt(in_context: Any) -> None:
-            def charge(tx: norikv.Transaction) -> None:
-                tx.put_json(self.b, tx.get_json(self.a))
-                self.threads.submit(in_context(), self.db.increment, self.a).result()
-
-            self.db.transact(charge, max_attempts=3)
-
-        self.assertRaisesRegex(InvalidArgumentError, "were applied", attempt, lambda: contextvars.copy_context().run)
-        self.assertRaisesRegex(norikv.ConflictError, "is 3.*any writes", attempt, lambda: contextvars.Context().run)
-        self.assertEqual(self.values(), [6, 1, 1])
-
-    def test_writes_that_cannot_have_caused_the_conflict_do_not_count(self) -> None:
-        def run(tx: norikv.Transaction) -> None:
-            self.db.put(self.a, "1")
-            tx.get_many([self.a, self.b, self.key])
-            self.db.touch(self.a, ttl=HOUR)
-            self.db.batch([norikv.Delete(self.key)])
-            self.db.transact(lambda inner: inner.delete(self.key))
-            self.db.txn(checks=[norikv.Check(self.a, absent=True)], writes=[norikv.Put(self.a, "")])
-            self.assertRaises(norikv.ConditionError, self.db.put, self.a, "", if_absent=True)
-            other.increment(self.b)
-            tx.delete(self.c)
-
-        other = self.connect()
-        with self.assertRaisesRegex(norikv.ConflictError, "writes through the client were applied"):
-            self.db.transact(run, max_attempts=3)
-
-
 class ClientTest(ViewsTest):
+    def test_a_function_uses_what_was_opened_earlier(self) -> None:
+        def use(tx: norikv.Transaction) -> None:
+            tx.put_json(self.a, snapshot.get_json(self.b) + sum(entry.json() for entry in scan))
+            self.assertIsNotNone(next(watch).cursor)
+            lock.release()
+
+        scan, watch, lock = self.db.scan(prefix=f"{self.key}:"), self.db.watch(self.a), self.db.lock(self.key)
+        with self.db.snapshot() as snapshot:
+            self.db.transact(use)
+        self.assertEqual((self.values(), self.db.get(self.key)), ([4, 1, 1], None))
+
     def test_a_page_is_full_after_an_exclusive_start(self) -> None:
         self.patch("_requests.SCAN_PAGE", new=1)
         entries, cursor = self.db.page(prefix=self.key, start_after=self.a, limit=2)
@@ -468,7 +431,8 @@ class ClientTest(ViewsTest):
     def test_an_update_does_not_delete_a_value_that_it_has_not_seen(self) -> None:
         def delete_if_one(value: int) -> object:
             if value == 1:
-                self.db.put_json(self.a, 2)
+                with self.db.outside():
+                    self.db.put_json(self.a, 2)
             return norikv.DELETE if value == 1 else [value]
 
         self.assertEqual(self.db.update_json(self.a, delete_if_one).json(), [2])

@@ -13,7 +13,7 @@ from norikv._snapshots import SnapshotView, _Lifetime
 
 # The required arguments of each call, by its name.
 CALLS: dict[str, dict[str, Any]] = {
-    **{name: {} for name in ("scan", "page", "count", "snapshot", "txn", "watch", "close", "Tls")},
+    **{name: {} for name in ("scan", "page", "count", "snapshot", "txn", "watch", "close", "outside", "Tls")},
     **{name: {"key": "a"} for name in ("get", "get_json", "delete", "increment", "lock", "try_lock")},
     **{name: {"key": "a"} for name in ("Delete", "Increment")},
     **{name: {"key": "a", "value": "1"} for name in ("put", "put_json", "Put", "PutJson")},

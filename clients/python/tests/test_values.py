@@ -17,7 +17,6 @@ from norikv._arguments import OMITTED, to_json
 from norikv._cursors import Position, apply_cursor, encode_cursor
 from norikv._foreign_errors import add_note, contextmanager
 from norikv._json import _encode_at
-from norikv._reruns import ClientReads
 from norikv._rows import scan_request
 from norikv._transactions import _encode_write, out_of_range
 from norikv._write_buffer import WriteBuffer
@@ -122,7 +121,7 @@ class ValuesTest(unittest.TestCase):
         }
         for first, second in itertools.product(writes, writes):
             with self.subTest(first=first, second=second):
-                buffer = WriteBuffer(ClientReads())
+                buffer = WriteBuffer()
                 buffer.add(writes[first](1))
                 if (first, second) in merged:
                     buffer.add(writes[second](2))
@@ -144,7 +143,7 @@ class ValuesTest(unittest.TestCase):
         given = [{name: bound for name, bound in zip(("min", "max"), pair) if bound is not None} for pair in bounds]
         increments = [Increment("a", by, **limits) for by in (-2, 3) for limits in given]
         for pair in itertools.product(increments, increments):
-            buffer = WriteBuffer(ClientReads())
+            buffer = WriteBuffer()
             expected = [value for value in range(-9, 9) if accepts(value, *pair)]
             buffer.add(pair[0])
             if expected:

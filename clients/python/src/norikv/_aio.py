@@ -9,23 +9,22 @@ from typing import Any, Literal, cast, overload
 
 from ._admission import BYTES_MAX, OPERATIONS_MAX
 from ._aio_views import AsyncSnapshot, AsyncTransaction, call_function
-from ._arguments import OMITTED, to_condition, to_consistency, to_flag, to_json, to_key, to_prefix, to_txn_level
+from ._arguments import OMITTED, to_condition, to_consistency, to_flag, to_key, to_prefix, to_txn_level
 from ._batch_txn import BatchTxn, needs_txn, to_row
 from ._changes import watch_request
 from ._core import Core
 from ._endpoints import Endpoints
 from ._engine import join
 from ._instant_reads import client_pages, get_at_one_instant, shows_one_instant
-from ._lease import Lease
 from ._lock import AsyncLock
 from ._loops import LoopBridge, LoopToken
 from ._operations import Call
 from ._options import explained
+from ._own_client import guarded
 from ._plans import Plan, Until
 from ._prefix_delete import PrefixDelete, prefix_to_delete, range_to_delete
 from ._requests import Pages, Update, check_atomic, check_batch, check_keys, check_results
-from ._reruns import ENCLOSING, record_lock, track
-from ._rows import Delete, Get, Put, Row, scan_request
+from ._rows import Delete, Get, Put, PutJson, Row, scan_request
 from ._scheduler import Task
 from ._snapshots import open_snapshot
 from ._tls import Tls
@@ -95,6 +94,7 @@ class AsyncClient(Core):
             pipeline_upgrade,
         )
 
+    @guarded
     @explained
     async def get(
         self,
@@ -110,6 +110,7 @@ class AsyncClient(Core):
         ).result()
         return found
 
+    @guarded
     @explained
     async def get_json(
         self,
@@ -121,9 +122,10 @@ class AsyncClient(Core):
         timeout: Seconds | None = None,
     ) -> Any:
         """Reads and parses a JSON value. Returns ``default`` if the key does not exist."""
-        entry = await self.get(key, consistency=consistency, max_staleness=max_staleness, timeout=timeout)
+        entry = (await self._run(Call((Get(key, consistency, max_staleness),), self._scope(timeout)))).result()
         return default if entry is None else decode_json(entry.key, entry.value)
 
+    @guarded
     @explained
     async def get_many(
         self,
@@ -143,6 +145,7 @@ class AsyncClient(Core):
             return await self._drive(get_at_one_instant(self, given, to_txn_level(consistency), self._scope(timeout)))
         return await self._each([Get(key, consistency, max_staleness) for key in given], timeout)
 
+    @guarded
     @explained
     async def put(
         self,
@@ -166,6 +169,7 @@ class AsyncClient(Core):
         version: Version = (await self._run(Call((row,), self._scope(timeout)))).result()
         return version
 
+    @guarded
     @explained
     async def put_json(
         self,
@@ -182,15 +186,9 @@ class AsyncClient(Core):
 
         :raises InvalidArgumentError: the value has a part without a JSON form, such as NaN or a set
         """
-        return await self.put(
-            key,
-            to_json(key, value),
-            ttl=ttl,
-            keep_ttl=keep_ttl,
-            if_absent=if_absent,
-            if_version=if_version,
-            timeout=timeout,
-        )
+        row = to_row(PutJson(key, value, ttl=ttl, keep_ttl=keep_ttl, if_absent=if_absent, if_version=if_version))
+        version: Version = (await self._run(Call((row,), self._scope(timeout)))).result()
+        return version
 
     @overload
     async def update(
@@ -218,6 +216,7 @@ class AsyncClient(Core):
         timeout: Seconds | None = ...,
     ) -> Entry | None: ...
 
+    @guarded
     @explained
     async def update(
         self,
@@ -238,12 +237,14 @@ class AsyncClient(Core):
         ``timeout`` covers all attempts.
 
         ``function`` may return ``norikv.DELETE`` or ``norikv.KEEP``. The result is ``None`` if the key is then absent.
+        Its calls of this client are refused, except in :meth:`outside`.
 
         :raises ConflictError: ``function`` has run ``max_attempts`` times, and the key has changed each time
         """
         update = Update(self, key, function, ttl, keep_ttl, max_attempts, consistency, self._scope(timeout))
         return await self._update(update, function)
 
+    @guarded
     @explained
     async def update_json(
         self,
@@ -263,25 +264,29 @@ class AsyncClient(Core):
         return await self._update(update, function)
 
     async def _update(self, update: Update, function: Callable[[Any], object]) -> Entry | None:
-        with update.reruns:
-            while True:
-                current = await self._drive(update.read())
-                with update.reruns.in_function():
-                    value = function(current)
-                    value = await value if inspect.isawaitable(value) else value
-                if await self._drive(update.write(value)):
-                    return update.entry
+        while True:
+            current = await self._drive(update.read())
+            with update.function().entered():
+                value = function(current)
+                value = await value if inspect.isawaitable(value) else value
+            if await self._drive(update.write(value)):
+                return update.entry
 
+    @guarded
     @explained
     async def delete(
         self, key: Bytes, *, if_version: VersionLike = OMITTED, timeout: Seconds | None = None
     ) -> Deletion:
         """Deletes a key. The result is truthy if the key existed. Raises the same errors as :meth:`put`."""
+        return await self._delete(key, if_version, timeout)
+
+    async def _delete(self, key: Bytes, if_version: VersionLike, timeout: Seconds | None = None) -> Deletion:
         deletion: Deletion = (
             await self._run(Call((Delete(key, if_version=if_version),), self._scope(timeout)))
         ).result()
         return deletion
 
+    @guarded
     @explained
     async def delete_prefix(self, prefix: Bytes, *, all: bool = False, timeout: Seconds | None = None) -> int:
         """Deletes the keys with a prefix, and returns how many it has deleted. The empty prefix needs ``all=True``.
@@ -292,6 +297,7 @@ class AsyncClient(Core):
         """
         return await self._delete_keys("delete_prefix", prefix_to_delete(prefix, all), timeout)
 
+    @guarded
     @explained
     async def delete_range(
         self,
@@ -310,6 +316,7 @@ class AsyncClient(Core):
             await self._drive(deletion.run())
         return deletion.deleted
 
+    @guarded
     @explained
     async def batch(
         self, operations: Iterable[Put | Delete], *, atomic: bool = True, timeout: Seconds | None = None
@@ -383,6 +390,7 @@ class AsyncClient(Core):
         timeout: Seconds | None = ...,
     ) -> AsyncIterator[Entry | KeyEntry]: ...
 
+    @guarded
     @explained
     def scan(
         self,
@@ -471,6 +479,7 @@ class AsyncClient(Core):
         timeout: Seconds | None = ...,
     ) -> Page[Entry | KeyEntry]: ...
 
+    @guarded
     @explained
     async def page(
         self,
@@ -503,6 +512,7 @@ class AsyncClient(Core):
             client_pages(self, request, None, timeout, to_flag("snapshot", snapshot)).page(limit, cursor)
         )
 
+    @guarded
     @explained
     async def count(
         self,
@@ -530,6 +540,7 @@ class AsyncClient(Core):
                 for entry in pages.entries(page):
                     yield entry
 
+    @guarded
     @explained
     def snapshot(
         self,
@@ -615,6 +626,7 @@ class AsyncClient(Core):
         timeout: Seconds | None = ...,
     ) -> Result | Committed[Result]: ...
 
+    @guarded
     @explained
     async def transact(
         self,
@@ -631,26 +643,26 @@ class AsyncClient(Core):
         effects. An exception from it propagates, and nothing is written. ``timeout`` covers all runs,
         and cancels the function.
 
-        Read through ``tx``: a read through the client is protected only if ``function`` then puts or deletes that key.
+        ``function`` reads and writes through ``tx``. Its calls of this client are refused, except in :meth:`outside`.
 
         With ``with_versions``, the result is a :class:`Committed`, which also has the version of each written key.
 
         :raises ConditionError: a ``tx.check`` does not hold
         :raises ConflictError: each of ``max_attempts`` runs had a conflict
         :raises DeadlineExceededError: the transaction did not commit in time
-        :raises InvalidArgumentError: ``function`` left work unfinished, or could lose an update through the client
+        :raises InvalidArgumentError: ``function`` left work unfinished
         :raises OutcomeUnknownError: the transaction may or may not have been applied
         """
         level, scope = to_txn_level(consistency), self._scope(timeout)
         transact = Transact(self, self._latest_conflict, function, max_attempts, with_versions, level, scope)
-        with transact.reruns:
-            while True:
-                self._ready_engine()
-                with transact.running() as run:
-                    result = await call_function(function, self, transact, run)
-                if await self._drive(transact.finish(run)):
-                    return transact.result(run, result)
+        while True:
+            self._ready_engine()
+            with transact.running() as run:
+                result = await call_function(function, self, transact, run)
+            if await self._drive(transact.finish(run)):
+                return transact.result(run, result)
 
+    @guarded
     @explained
     async def txn(
         self,
@@ -706,6 +718,7 @@ class AsyncClient(Core):
         timeout: Seconds | None = ...,
     ) -> int | CounterEntry: ...
 
+    @guarded
     @explained
     async def increment(
         self,
@@ -728,6 +741,7 @@ class AsyncClient(Core):
         write, with_expiry = Increment(key, by, min=min, max=max, ttl=ttl), to_flag("with_expiry", with_expiry)
         return incremented(await self._txn(Txn(writes=[write]), timeout), write, with_expiry)
 
+    @guarded
     @explained
     async def touch(
         self,
@@ -743,6 +757,7 @@ class AsyncClient(Core):
         """
         return touched(await self._txn(touching(key, ttl, if_version), timeout))
 
+    @guarded
     @explained
     def watch(
         self,
@@ -773,6 +788,7 @@ class AsyncClient(Core):
         request = watch_request(key, keys, prefix, prefixes, initial, cursor, progress_interval, expiries, partial)
         return AsyncWatch(self, request, timeout)
 
+    @guarded
     @explained
     def lock(
         self, key: Bytes, *, ttl: Seconds = 10.0, value: Bytes = b"", timeout: Seconds | None = None
@@ -792,12 +808,9 @@ class AsyncClient(Core):
         with self._acquiring(key, ttl, value, self._scope(None), waits=True) as lease:
             await wait_async(lease, lease.is_ready, deadline)
             lease.outcome()
-            return self._held(lease)
+            return AsyncLock(lease, self._delete)
 
-    def _held(self, lease: Lease) -> AsyncLock:
-        record_lock(self, lease.key)
-        return AsyncLock(lease, self.delete)
-
+    @guarded
     @explained
     async def try_lock(
         self, key: Bytes, *, ttl: Seconds = 10.0, value: Bytes = b"", timeout: Seconds | None = None
@@ -806,7 +819,7 @@ class AsyncClient(Core):
         scope, deadline = self._trying(timeout)
         with self._acquiring(key, ttl, value, scope, waits=False) as lease:
             await wait_async(lease, lease.is_ready, deadline)
-            return self._held(lease) if lease.outcome() else None
+            return AsyncLock(lease, self._delete) if lease.outcome() else None
 
     async def close(self) -> None:
         """Disconnects. Pending operations fail with ``CLIENT_CLOSED``, sent writes with ``OUTCOME_UNKNOWN``."""
@@ -873,15 +886,11 @@ class AsyncClient(Core):
         if bridge is None or bridge.loop is not loop or bridge.engine is not engine:
             bridge = self._bridge = LoopBridge(loop, engine)
             self._fetch_tokens_in(loop)
-        own = track(self, call) if ENCLOSING.get() else None
         try:
             await bridge.submit(call)
         except BaseException as interruption:
             self._interrupted(engine, call, interruption)
             raise
-        finally:
-            if own is not None:
-                own.end()
         return call
 
 

@@ -11,7 +11,6 @@ from ._arguments import OMITTED, to_flag, to_key
 from ._options import explained
 from ._plans import Plan
 from ._requests import Pages, check_keys
-from ._reruns import ENCLOSING
 from ._rows import scan_request
 from ._snapshots import SnapshotView
 from ._transact import Run, Transact, is_unseen, items_of
@@ -272,7 +271,7 @@ class _WatchedTransaction(AsyncTransaction):  # asyncio only
 
     def _note_task(self) -> None:
         # A task that existed before the function, such as a worker, need not end with it.
-        if self._view.reruns in ENCLOSING.get():
+        if self._view.function.encloses_caller():
             # The function may also use tx in another thread, which has no event loop.
             with contextlib.suppress(RuntimeError):
                 if (task := asyncio.current_task()) is not None:
@@ -299,7 +298,7 @@ async def call_function(
 
     async def call() -> Any:
         try:
-            with transact.reruns.in_function():
+            with run.function.entered():
                 result = function(tx)
                 while inspect.isawaitable(result):
                     result = await result

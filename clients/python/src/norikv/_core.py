@@ -5,6 +5,7 @@ import os
 import sys
 import warnings
 from collections.abc import Iterator
+from contextlib import AbstractContextManager
 from typing import Any
 
 from ._arguments import to_flag, to_limit, to_seconds
@@ -16,6 +17,8 @@ from ._errors import error
 from ._foreign_errors import add_note, contextmanager
 from ._lease import Lease
 from ._operations import Call, Scope
+from ._options import explained
+from ._own_client import leaving
 from ._process import this_process
 from ._reruns import LatestConflict
 from ._scheduler import Task
@@ -63,6 +66,14 @@ class Core:
     def cluster_id(self) -> str | None:
         """The ID of the client's cluster, or ``None`` while it is unknown."""
         return self._sessions.calls.dispatcher.nodes.cluster_id
+
+    @explained
+    def outside(self) -> AbstractContextManager[None]:
+        """Lets the function of ``transact`` or an update call its own client: ``with db.outside(): db.put(…)``.
+
+        Such a call is independent. No commit checks or undoes it, and it is made again whenever the function reruns.
+        """
+        return leaving(self)
 
     def __getstate__(self) -> tuple[Settings, str | None, bool]:
         return self._settings, self.cluster_id, self._is_closed

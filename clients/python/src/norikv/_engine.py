@@ -4,6 +4,7 @@ import contextlib
 import sys
 import threading
 from collections.abc import Iterable
+from contextvars import Context
 from typing import NamedTuple
 
 from ._admission import BYTES_MAX, OPERATIONS_MAX, Admission
@@ -185,7 +186,8 @@ class Timer(threading.Thread):
     """Ticks the dispatcher, and owns the other threads."""
 
     def __init__(self, transport: Transport, dispatcher: Dispatcher, process: Process, runner: TaskRunner) -> None:
-        super().__init__(name="norikv timer", daemon=True)
+        # Token callbacks must not inherit the context of the call that starts the threads.
+        super().__init__(name="norikv timer", daemon=True, context=Context())
         self.signal = Signal()
         self._dispatcher = dispatcher
         self._watch_streams = runner.streams

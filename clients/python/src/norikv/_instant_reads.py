@@ -10,7 +10,6 @@ from ._errors import InvalidArgumentError, NoriError, copy_error, error
 from ._operations import Scope
 from ._plans import Plan, send
 from ._requests import Pages
-from ._reruns import record, runs_of, tick
 from ._rows import Scan, ScanPage
 from ._snapshots import SnapshotView, adopt_snapshot, open_snapshot
 from ._transactions import TXN_OPERATIONS_MAX, Txn
@@ -66,7 +65,6 @@ class _InstantPages(Pages):
         self._view: SnapshotView | None = None
         self._restarts = _Restarts()
         self._last_key: bytes | None = None
-        self._opened_at = 0
 
     def _fetch(self) -> Plan[ScanPage]:
         while True:
@@ -85,11 +83,10 @@ class _InstantPages(Pages):
             self.close()
         if page:
             self._last_key = page[-1].key
-        record(runs_of(self._client), ((each.key, each) for each in page if isinstance(each, Entry)), self._opened_at)
         return page
 
     def _open(self) -> Plan[ScanPage]:
-        request, self._opened_at = self._request, tick()
+        request = self._request
         request.view, request.open_snapshot, request.limit_is_total = b"", True, request.limit == self._limit
         page = yield from super()._fetch()
         request.open_snapshot = request.limit_is_total = False
@@ -150,12 +147,10 @@ def get_at_one_instant(client: Core, keys: list[bytes], level: int, scope: Scope
         return read_in_parts(keys, lambda part: send(ViewTxn(reads=part, view=view), restarts.limit(scope)))
 
     while True:
-        opened_at, left = tick(), max(0, scope.deadline - monotonic())
+        left = max(0, scope.deadline - monotonic())
         snapshot = yield from open_snapshot(client, scope._replace(timeout=left), b"", level)
         try:
-            found = yield from read_in(snapshot.token())
-            record(runs_of(client), zip(keys, found), opened_at)
-            return found
+            return (yield from read_in(snapshot.token()))
         except NoriError as failure:
             if monotonic() >= scope.deadline or not restarts.allows(failure, True):
                 raise

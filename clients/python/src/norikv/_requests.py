@@ -19,6 +19,7 @@ from ._clock import monotonic
 from ._cursors import Position, apply_cursor, encode_cursor
 from ._errors import ConditionError, NoriError, copy_error, error
 from ._operations import Scope, jittered
+from ._own_client import RunningFunction
 from ._plans import Plan, send
 from ._reruns import Reruns
 from ._rows import Delete, Get, Put, Row, Scan, ScanPage
@@ -44,6 +45,7 @@ BATCH_ROWS_MAX = 4096
 ROW_OVERHEAD = 64
 """An upper bound on the encoded size of a row, excluding key and value."""
 
+_NOT_APPLIED = "The update was not applied"
 _UPDATE_DELAY_MIN = 0.01
 _UPDATE_DELAY_MAX = 0.25
 
@@ -115,12 +117,6 @@ class Pages:
         return send(Scan(self._request), self._scope.renewed())
 
 
-class _UpdateGet(Get):
-    """The update goes on to write the key, so this is no read of an enclosing ``transact`` function."""
-
-    __slots__ = ()
-
-
 class Update:
     """The steps of a read-modify-write loop. The client calls the function between ``read`` and ``write``."""
 
@@ -148,21 +144,22 @@ class Update:
         self._is_json = is_json
         self.entry: Entry | None = None
         """The entry that was last read or written."""
-        self.reruns = Reruns(client, max_attempts, "update", "Return the new value, or use transact and its tx")
+        self._client = client
+        self._reruns = Reruns(max_attempts, _NOT_APPLIED)
+
+    def function(self) -> RunningFunction:
+        return RunningFunction(self._client, "update", "Return the new value, or use transact and its tx")
 
     def read(self) -> Plan[Any]:
         """Returns the argument of the function."""
-        self.reruns.start_reading()
-        self.entry = yield from send(_UpdateGet(self._key, self._consistency, None), self._scope)
+        self.entry = yield from send(Get(self._key, self._consistency, None), self._scope)
         return decode_json(self._key, self.entry.value) if self.entry and self._is_json else self.entry
 
     def write(self, value: Any) -> Plan[bool]:
         """Stores the result of the function. Returns ``False`` if the key has changed since ``read``."""
         if value is None:
             advice = "return the new value, norikv.KEEP or norikv.DELETE"
-            raise error(
-                "INVALID_ARGUMENT", f"The function passed to update returned None; {advice}. {self.reruns.outcome()}"
-            )
+            raise error("INVALID_ARGUMENT", f"The function passed to update returned None; {advice}. {_NOT_APPLIED}")
         version = OMITTED if self.entry is None else self.entry.version
         if value is KEEP or (value is DELETE and self.entry is None):
             return True
@@ -184,8 +181,7 @@ class Update:
             return True
         except ConditionError:
             pass
-        conflict = f"Conflict on key {quoted(self._key)}"
-        self.reruns.count_conflict(conflict, lambda key, is_touch: key == self._key and not is_touch)
+        self._reruns.count_conflict(error("CONFLICT", "Another write has changed the key", key=self._key))
         yield self._backoff()
         return False
 
@@ -195,19 +191,19 @@ class Update:
         if was_container and encoded[:1] not in (b"{", b"["):
             message = (
                 f"The function passed to update_json returned a scalar for the dict or list at {quoted(self._key)}, "
-                f"as pop does. Return the whole value. To change its type, use update. {self.reruns.outcome()}"
+                f"as pop does. Return the whole value. To change its type, use update. {_NOT_APPLIED}"
             )
             raise error("INVALID_ARGUMENT", message)
         return encoded
 
     def _backoff(self) -> float:
         """Returns the seconds to wait after a conflict."""
-        delay = jittered(_UPDATE_DELAY_MIN, _UPDATE_DELAY_MAX, self.reruns.conflicts)
+        delay = jittered(_UPDATE_DELAY_MIN, _UPDATE_DELAY_MAX, self._reruns.conflicts)
         if monotonic() + delay < self._scope.deadline:
             return delay
         message = (
             f"update could not finish within {self._scope.timeout:g} s: other writes changed key {quoted(self._key)} "
-            f"{self.reruns.conflicts} times. {self.reruns.outcome()}"
+            f"{self._reruns.conflicts} times. {_NOT_APPLIED}"
         )
         raise error("DEADLINE_EXCEEDED", message)
 

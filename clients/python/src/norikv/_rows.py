@@ -227,7 +227,7 @@ class ScanPage(list[Entry | KeyEntry]):
 class Scan:
     """Reads one page of a scan."""
 
-    __slots__ = ("is_current", "keys_only", "request", "size", "suits_follower")
+    __slots__ = ("keys_only", "request", "size", "suits_follower")
     writes = False
     has_value = True
 
@@ -235,7 +235,6 @@ class Scan:
         self.request: bytes = request.SerializeToString()
         self.size = len(self.request)
         self.keys_only: bool = request.keys_only or request.count_only
-        self.is_current = not (request.view or request.open_snapshot or request.consistency == STALE)
         self.suits_follower = _suits_follower(request.consistency, request.max_staleness_ms)
 
     def add_to(self, columns: Columns) -> None:

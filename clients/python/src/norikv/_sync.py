@@ -8,7 +8,7 @@ from types import TracebackType
 from typing import Any, Literal, cast, overload
 
 from ._admission import BYTES_MAX, OPERATIONS_MAX
-from ._arguments import OMITTED, to_condition, to_consistency, to_flag, to_json, to_key, to_prefix, to_txn_level
+from ._arguments import OMITTED, to_condition, to_consistency, to_flag, to_key, to_prefix, to_txn_level
 from ._batch_txn import BatchTxn, needs_txn, to_row
 from ._changes import watch_request
 from ._clock import monotonic, sleep
@@ -16,15 +16,14 @@ from ._core import Core
 from ._endpoints import Endpoints
 from ._engine import join
 from ._instant_reads import client_pages, get_at_one_instant, shows_one_instant
-from ._lease import Lease
 from ._lock import Lock
 from ._operations import Call
 from ._options import explained
+from ._own_client import guarded
 from ._plans import Plan, Until
 from ._prefix_delete import PrefixDelete, prefix_to_delete, range_to_delete
 from ._requests import Pages, Update, check_atomic, check_batch, check_keys, check_results
-from ._reruns import ENCLOSING, record_lock, track
-from ._rows import Delete, Get, Put, Row, scan_request
+from ._rows import Delete, Get, Put, PutJson, Row, scan_request
 from ._snapshots import open_snapshot
 from ._sync_views import Snapshot, Transaction, call_function
 from ._tls import Tls
@@ -108,6 +107,7 @@ class Client(Core):
             self.close()
             raise
 
+    @guarded
     @explained
     def get(
         self,
@@ -121,6 +121,7 @@ class Client(Core):
         found: Entry | None = (self._run(Call((Get(key, consistency, max_staleness),), self._scope(timeout)))).result()
         return found
 
+    @guarded
     @explained
     def get_json(
         self,
@@ -132,9 +133,10 @@ class Client(Core):
         timeout: Seconds | None = None,
     ) -> Any:
         """Reads and parses a JSON value. Returns ``default`` if the key does not exist."""
-        entry = self.get(key, consistency=consistency, max_staleness=max_staleness, timeout=timeout)
+        entry = (self._run(Call((Get(key, consistency, max_staleness),), self._scope(timeout)))).result()
         return default if entry is None else decode_json(entry.key, entry.value)
 
+    @guarded
     @explained
     def get_many(
         self,
@@ -154,6 +156,7 @@ class Client(Core):
             return self._drive(get_at_one_instant(self, given, to_txn_level(consistency), self._scope(timeout)))
         return self._each([Get(key, consistency, max_staleness) for key in given], timeout)
 
+    @guarded
     @explained
     def put(
         self,
@@ -177,6 +180,7 @@ class Client(Core):
         version: Version = (self._run(Call((row,), self._scope(timeout)))).result()
         return version
 
+    @guarded
     @explained
     def put_json(
         self,
@@ -193,15 +197,9 @@ class Client(Core):
 
         :raises InvalidArgumentError: the value has a part without a JSON form, such as NaN or a set
         """
-        return self.put(
-            key,
-            to_json(key, value),
-            ttl=ttl,
-            keep_ttl=keep_ttl,
-            if_absent=if_absent,
-            if_version=if_version,
-            timeout=timeout,
-        )
+        row = to_row(PutJson(key, value, ttl=ttl, keep_ttl=keep_ttl, if_absent=if_absent, if_version=if_version))
+        version: Version = (self._run(Call((row,), self._scope(timeout)))).result()
+        return version
 
     @overload
     def update(
@@ -229,6 +227,7 @@ class Client(Core):
         timeout: Seconds | None = ...,
     ) -> Entry | None: ...
 
+    @guarded
     @explained
     def update(
         self,
@@ -249,12 +248,14 @@ class Client(Core):
         ``timeout`` covers all attempts.
 
         ``function`` may return ``norikv.DELETE`` or ``norikv.KEEP``. The result is ``None`` if the key is then absent.
+        Its calls of this client are refused, except in :meth:`outside`.
 
         :raises ConflictError: ``function`` has run ``max_attempts`` times, and the key has changed each time
         """
         update = Update(self, key, function, ttl, keep_ttl, max_attempts, consistency, self._scope(timeout))
         return self._update(update, function)
 
+    @guarded
     @explained
     def update_json(
         self,
@@ -274,20 +275,24 @@ class Client(Core):
         return self._update(update, function)
 
     def _update(self, update: Update, function: Callable[[Any], object]) -> Entry | None:
-        with update.reruns:
-            while True:
-                current = self._drive(update.read())
-                with update.reruns.in_function():
-                    value = function(current)
-                if self._drive(update.write(value)):
-                    return update.entry
+        while True:
+            current = self._drive(update.read())
+            with update.function().entered():
+                value = function(current)
+            if self._drive(update.write(value)):
+                return update.entry
 
+    @guarded
     @explained
     def delete(self, key: Bytes, *, if_version: VersionLike = OMITTED, timeout: Seconds | None = None) -> Deletion:
         """Deletes a key. The result is truthy if the key existed. Raises the same errors as :meth:`put`."""
+        return self._delete(key, if_version, timeout)
+
+    def _delete(self, key: Bytes, if_version: VersionLike, timeout: Seconds | None = None) -> Deletion:
         deletion: Deletion = (self._run(Call((Delete(key, if_version=if_version),), self._scope(timeout)))).result()
         return deletion
 
+    @guarded
     @explained
     def delete_prefix(self, prefix: Bytes, *, all: bool = False, timeout: Seconds | None = None) -> int:
         """Deletes the keys with a prefix, and returns how many it has deleted. The empty prefix needs ``all=True``.
@@ -298,6 +303,7 @@ class Client(Core):
         """
         return self._delete_keys("delete_prefix", prefix_to_delete(prefix, all), timeout)
 
+    @guarded
     @explained
     def delete_range(
         self,
@@ -316,6 +322,7 @@ class Client(Core):
             self._drive(deletion.run())
         return deletion.deleted
 
+    @guarded
     @explained
     def batch(
         self, operations: Iterable[Put | Delete], *, atomic: bool = True, timeout: Seconds | None = None
@@ -389,6 +396,7 @@ class Client(Core):
         timeout: Seconds | None = ...,
     ) -> Iterator[Entry | KeyEntry]: ...
 
+    @guarded
     @explained
     def scan(
         self,
@@ -477,6 +485,7 @@ class Client(Core):
         timeout: Seconds | None = ...,
     ) -> Page[Entry | KeyEntry]: ...
 
+    @guarded
     @explained
     def page(
         self,
@@ -509,6 +518,7 @@ class Client(Core):
             client_pages(self, request, None, timeout, to_flag("snapshot", snapshot)).page(limit, cursor)
         )
 
+    @guarded
     @explained
     def count(
         self,
@@ -535,6 +545,7 @@ class Client(Core):
             while (page := self._drive(pages.next())) is not None:
                 yield from pages.entries(page)
 
+    @guarded
     @explained
     def snapshot(
         self,
@@ -587,6 +598,7 @@ class Client(Core):
         timeout: Seconds | None = ...,
     ) -> Result | Committed[Result]: ...
 
+    @guarded
     @explained
     def transact(
         self,
@@ -603,26 +615,26 @@ class Client(Core):
         effects. An exception from it propagates, and nothing is written. ``timeout`` covers all runs,
         but does not interrupt the function.
 
-        Read through ``tx``: a read through the client is protected only if ``function`` then puts or deletes that key.
+        ``function`` reads and writes through ``tx``. Its calls of this client are refused, except in :meth:`outside`.
 
         With ``with_versions``, the result is a :class:`Committed`, which also has the version of each written key.
 
         :raises ConditionError: a ``tx.check`` does not hold
         :raises ConflictError: each of ``max_attempts`` runs had a conflict
         :raises DeadlineExceededError: the transaction did not commit in time
-        :raises InvalidArgumentError: ``function`` left work unfinished, or could lose an update through the client
+        :raises InvalidArgumentError: ``function`` left work unfinished
         :raises OutcomeUnknownError: the transaction may or may not have been applied
         """
         level, scope = to_txn_level(consistency), self._scope(timeout)
         transact = Transact(self, self._latest_conflict, function, max_attempts, with_versions, level, scope)
-        with transact.reruns:
-            while True:
-                self._ready_engine()
-                with transact.running() as run:
-                    result = call_function(function, self, transact, run)
-                if self._drive(transact.finish(run)):
-                    return transact.result(run, result)
+        while True:
+            self._ready_engine()
+            with transact.running() as run:
+                result = call_function(function, self, transact, run)
+            if self._drive(transact.finish(run)):
+                return transact.result(run, result)
 
+    @guarded
     @explained
     def txn(
         self,
@@ -678,6 +690,7 @@ class Client(Core):
         timeout: Seconds | None = ...,
     ) -> int | CounterEntry: ...
 
+    @guarded
     @explained
     def increment(
         self,
@@ -700,6 +713,7 @@ class Client(Core):
         write, with_expiry = Increment(key, by, min=min, max=max, ttl=ttl), to_flag("with_expiry", with_expiry)
         return incremented(self._txn(Txn(writes=[write]), timeout), write, with_expiry)
 
+    @guarded
     @explained
     def touch(
         self,
@@ -715,6 +729,7 @@ class Client(Core):
         """
         return touched(self._txn(touching(key, ttl, if_version), timeout))
 
+    @guarded
     @explained
     def watch(
         self,
@@ -745,6 +760,7 @@ class Client(Core):
         request = watch_request(key, keys, prefix, prefixes, initial, cursor, progress_interval, expiries, partial)
         return Watch(self, request, timeout)
 
+    @guarded
     @explained
     def lock(self, key: Bytes, *, ttl: Seconds = 10.0, value: Bytes = b"", timeout: Seconds | None = None) -> Lock:
         """Waits for a lock: ``with db.lock("{report}:lock") as lock``. Protect writes with ``lock.check``.
@@ -762,12 +778,9 @@ class Client(Core):
         with self._acquiring(key, ttl, value, self._scope(None), waits=True) as lease:
             wait(lease, lease.is_ready, deadline)
             lease.outcome()
-            return self._held(lease)
+            return Lock(lease, self._delete)
 
-    def _held(self, lease: Lease) -> Lock:
-        record_lock(self, lease.key)
-        return Lock(lease, self.delete)
-
+    @guarded
     @explained
     def try_lock(
         self, key: Bytes, *, ttl: Seconds = 10.0, value: Bytes = b"", timeout: Seconds | None = None
@@ -776,7 +789,7 @@ class Client(Core):
         scope, deadline = self._trying(timeout)
         with self._acquiring(key, ttl, value, scope, waits=False) as lease:
             wait(lease, lease.is_ready, deadline)
-            return self._held(lease) if lease.outcome() else None
+            return Lock(lease, self._delete) if lease.outcome() else None
 
     def close(self) -> None:
         """Disconnects. Pending operations fail with ``CLIENT_CLOSED``, sent writes with ``OUTCOME_UNKNOWN``."""
@@ -823,7 +836,6 @@ class Client(Core):
         engine = self._ready_engine()
         call.notify, call.waiter = _release, threading.Lock()
         call.waiter.acquire()
-        own = track(self, call) if ENCLOSING.get() else None
         try:
             engine.submit((call,))
             if not call.waiter.acquire(timeout=max(0, call.scope.deadline - monotonic())):
@@ -831,9 +843,6 @@ class Client(Core):
         except BaseException as interruption:
             self._interrupted(engine, call, interruption)
             raise
-        finally:
-            if own is not None:
-                own.end()
         return call
 
 

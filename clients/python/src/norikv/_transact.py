@@ -17,15 +17,16 @@ from ._foreign_errors import contextmanager
 from ._increment_result import refuse_if_caused, without_increment_results
 from ._messages import ScanRequest
 from ._operations import Call, Scope
+from ._own_client import RunningFunction
 from ._plans import Plan, Until, send
 from ._requests import KEYS_PAGE, Pages
-from ._reruns import ENCLOSING, ClientReads, LatestConflict, Reruns, record, runs_of, tick
+from ._reruns import LatestConflict, Reruns
 from ._rows import Scan, ScanPage, read_expiry, read_version
 from ._scheduler import Notifier
 from ._transactions import TXN_OPERATIONS_MAX, Check, Write, check_of, out_of_range
 from ._types import Committed, Entry, KeyEntry, Seconds, Version, Versions, quoted
 from ._views import ViewTxn, opened_view, read_in_parts
-from ._write_buffer import UNCOMMITTED, Overlay, WriteBuffer, is_covered, is_in_scan
+from ._write_buffer import UNCOMMITTED, Overlay, WriteBuffer
 
 # The nodes queue conflicting runs, so a long backoff would only starve the calls that have waited longest.
 _IMMEDIATE_RERUNS = 3
@@ -34,6 +35,7 @@ _OPEN_HOLD_MAX = 10.0
 _KEYS_NAMED_MAX = 5
 _READ_GRACE = 1.0
 """A read in flight has the same deadline as the call, and needs a moment to report why it failed."""
+_NOT_APPLIED = "The transaction was not applied"
 _LAZY = (GeneratorType, AsyncGeneratorType, map, filter)
 
 
@@ -59,20 +61,20 @@ class Transact:
     ) -> None:
         if not callable(function):
             raise TypeError(f"transact takes a function with the argument tx, not {type(function).__name__}")
-        remedy = "Write through tx, and pass tx to helpers instead of nesting transact"
-        self.reruns = Reruns(client, max_attempts, "transaction", remedy)
+        self._client = client
+        self._reruns = Reruns(max_attempts, _NOT_APPLIED)
         self.scope = scope
         self._level = level
         self._with_versions = to_flag("with_versions", with_versions)
-        self._conflict = ""
+        self._conflict: NoriError | None = None
         self._latest_conflict = latest_conflict
         self._contended = latest_conflict.get()
         self._commit_time = 0.0
-        self._started_at = tick()
 
     @contextmanager
     def running(self) -> Iterator[Run]:
-        run = Run(self.scope, self.reruns, self._contended, self._level)
+        function = RunningFunction(self._client, "transact", "Use tx, and pass tx to helpers")
+        run = Run(self.scope, function, self._reruns.conflicts + 1, self._contended, self._level)
         try:
             yield run
         except Exception as raised:
@@ -101,21 +103,19 @@ class Transact:
                     self._commit_time = max(self._commit_time, monotonic() - sent_at)
             return True
         except ConflictError as conflict:
-            self._conflict, self._contended = conflict.message, run.contended
+            self._conflict, self._contended = copy_error(conflict), run.contended
             self._latest_conflict.set(run.contended)
         except NoriError as failure:
             self._explain_timeout(failure, run)
             raise
-        self.reruns.count_conflict(self._conflict, run.has_read)
-        if (doublings := self.reruns.conflicts - _IMMEDIATE_RERUNS) > 0:
+        self._reruns.count_conflict(self._conflict)
+        if (doublings := self._reruns.conflicts - _IMMEDIATE_RERUNS) > 0:
             yield random.uniform(0, min(2**doublings, _BACKOFF_MAX_MS)) / 1000
         if self.time_left() <= 0:
             raise self.timed_out(run)
         return False
 
     def result(self, run: Run, result: Any) -> Any:
-        if ENCLOSING.get():
-            record(runs_of(self.reruns.client), run.unwritten_reads(), self._started_at)
         if run.has_increments:
             result = without_increment_results(result, set())
         return Committed(result, Versions(run.versions)) if self._with_versions else result
@@ -128,10 +128,10 @@ class Transact:
 
     def _timeout(self, failure: NoriError | None, is_reading: bool = False) -> NoriError:
         """Keeps the message and the details of the request that has failed."""
-        conflict = self._conflict and f"{self._conflict} (conflicts: {self.reruns.conflicts})"
+        conflict = f"{self._conflict.message} (conflicts: {self._reruns.conflicts})" if self._conflict else ""
         state = "A read got no response" if is_reading else "Its function did not return in time"
         why = ". ".join(filter(None, (conflict, failure.message if failure else None))) or state
-        message = f"The transaction did not commit within {self.scope.timeout:g} s. {why}. {self.reruns.outcome()}"
+        message = f"The transaction did not commit within {self.scope.timeout:g} s. {why}. {_NOT_APPLIED}"
         kind = type(failure) if isinstance(failure, DeadlineExceededError) else DeadlineExceededError
         return kind("DEADLINE_EXCEEDED", message, retry_after=failure.retry_after if failure else None)
 
@@ -160,11 +160,12 @@ class Run(Notifier):
     - A run with a failed request never commits, even if the function has caught the error.
     """
 
-    def __init__(self, scope: Scope, reruns: Reruns, latest_conflict: bytes, level: int) -> None:
+    def __init__(
+        self, scope: Scope, function: RunningFunction, number: int, latest_conflict: bytes, level: int
+    ) -> None:
         super().__init__()
-        self.reruns = reruns
-        reruns.reads = ClientReads()
-        self.writes = WriteBuffer(reruns.reads)
+        self.function = function
+        self.writes = WriteBuffer()
         self.has_increments = False
         self.failure: NoriError | None = None
         """Why the run cannot commit. After ``CONFLICT``, another run may."""
@@ -180,7 +181,7 @@ class Run(Notifier):
         self._scope = scope
         self._level = level
         """The level is in every request, because a view does not remember it."""
-        self._hints: dict[str, Any] = {"run": reruns.conflicts + 1, "contended": latest_conflict}
+        self._hints: dict[str, Any] = {"run": number, "contended": latest_conflict}
         self._pid = os.getpid()
         self._view = b""
         self._adding = threading.RLock()
@@ -189,7 +190,6 @@ class Run(Notifier):
         self._reads: dict[bytes, Entry | None] = {}
         self._ranges: list[tuple[Any, str, bytes]] = []
         """What each page has covered, and the description and hint of its scan."""
-        self._is_in_failed_read: Callable[[bytes], bool] = lambda _: False
 
     def end(self) -> None:
         """From now on, a write of another thread is refused. It cannot slip in behind the commit."""
@@ -217,7 +217,7 @@ class Run(Notifier):
         """Use after the end also prevents a commit that has not been sent, which would lack the late writes."""
         if self.has_ended:
             what, remedy = "tx was used after its transaction ended", "Finish all its uses inside the function"
-            self.failure = self.failure or error("INVALID_ARGUMENT", f"{what}. {self.reruns.outcome()}. {remedy}")
+            self.failure = self.failure or error("INVALID_ARGUMENT", f"{what}. {_NOT_APPLIED}. {remedy}")
             others = "The other writes may have been committed, unless transact fails too"
             raise error("INVALID_ARGUMENT", f"{what}, so this call had no effect. {others}. {remedy}")
 
@@ -245,17 +245,8 @@ class Run(Notifier):
                     each.result()
 
     def fail_unfinished(self, what: str, remedy: str) -> None:
-        message = f"The function of transact {what}. {self.reruns.outcome()}. {remedy}"
+        message = f"The function of transact {what}. {_NOT_APPLIED}. {remedy}"
         self.failure = self.failure or UnfinishedError("INVALID_ARGUMENT", message)
-
-    def has_read(self, key: bytes, is_touch: bool) -> bool:
-        """Whether a write of this key since the first read makes the run conflict. A touch keeps the version."""
-        if (key in self._reads and not is_touch) or self._is_in_failed_read(key):
-            return True
-        return any(is_covered(covered, key) for covered, _, _ in self._ranges)
-
-    def unwritten_reads(self) -> list[tuple[bytes, Entry | None]]:
-        return [(key, entry) for key, entry in self._reads.items() if key not in self.versions]
 
     def get(self, keys: list[bytes], timeout: Seconds | None) -> Plan[list[Entry | None]]:
         self.check_usable(timeout)
@@ -284,7 +275,7 @@ class Run(Notifier):
         subject, hint = _describe_range(request), request.prefix or request.start
         # A get of the key tells the node that a range of one key needs only one leader.
         opening = ([request.start], b"") if request.start and request.start == request.end else ([], hint)
-        with self._reading(), self._requesting(hint, subject, lambda key: is_in_scan(request, key)):
+        with self._reading(), self._requesting(hint, subject):
             yield from self._fetch(lambda: bool(self._view), opening)
             request.view, request.consistency = self._view, self._level or LINEARIZABLE
             page: ScanPage = yield from send(Scan(request), self._scope)
@@ -303,14 +294,12 @@ class Run(Notifier):
 
     def commit(self) -> Plan[None]:
         buffer, writes = self.writes, self.writes.all()
-        seen = {key: None if entry is None else entry.version for key, entry in self._reads.items()}
-        through_client = [read for read in self.reruns.checked_reads() if read not in seen.items()]
-        read = [check_of(key, version) for key, version in (*seen.items(), *through_client)]
+        read = [check_of(key, None if entry is None else entry.version) for key, entry in self._reads.items()]
         check_count = len(read) + len(buffer.checks) + len(buffer.touched)
         if check_count + len(writes) + len(self._ranges) > TXN_OPERATIONS_MAX:
             message = (
                 f"The transaction has {check_count} keys read or checked, {len(self._ranges)} pages scanned and "
-                f"{len(writes)} writes; the limit is {TXN_OPERATIONS_MAX} in all. {self.reruns.outcome()}"
+                f"{len(writes)} writes; the limit is {TXN_OPERATIONS_MAX} in all. {_NOT_APPLIED}"
             )
             raise error("INVALID_ARGUMENT", message)
         if buffer.rejection is None:
@@ -318,9 +307,7 @@ class Run(Notifier):
             return
         if check_count:
             yield from self._submit(read, [])
-        raise error(
-            buffer.rejection.code, f"{buffer.rejection.message}. {self.reruns.outcome()}", key=buffer.rejection.key
-        )
+        raise error(buffer.rejection.code, f"{buffer.rejection.message}. {_NOT_APPLIED}", key=buffer.rejection.key)
 
     def _submit(self, read: list[Check], writes: list[Write]) -> Plan[None]:
         # The function's own checks are last: one that stems from an outdated read must cause a rerun, not an error.
@@ -337,7 +324,7 @@ class Run(Notifier):
         self.versions = {write.key: read_version(result.version) for write, result in zip(writes, response.writes)}
 
     def _explain(self, failure: Any, checks: list[Check], read_count: int, writes: list[Write]) -> NoriError:
-        current, outcome = read_version(failure.current) if failure.HasField("current") else None, self.reruns.outcome()
+        current, outcome = read_version(failure.current) if failure.HasField("current") else None, _NOT_APPLIED
         if failure.reason == failure.REASON_CHANGED:
             why = "The range or a leader has changed, or the run exceeded its limit of 10 s"
             _, subject, self.contended = self._ranges[failure.index]
@@ -366,7 +353,7 @@ class Run(Notifier):
             try:
                 keys = [key for key in self._wanted.copy() if key not in self._reads]
                 if keys:
-                    with self._requesting(keys[0], _describe_keys(keys), set(keys).__contains__):
+                    with self._requesting(keys[0], _describe_keys(keys)):
                         self._reads.update(zip(keys, (yield from read_in_parts(keys, self._read))))
                     for key in keys:
                         del self._wanted[key]
@@ -379,7 +366,6 @@ class Run(Notifier):
     def _read(self, keys: list[bytes], scan_prefix: bytes = b"") -> Plan[Any]:
         if self._view:
             return (yield from send(ViewTxn(reads=keys, view=self._view, consistency=self._level), self._scope))
-        self.reruns.start_reading()
         row = ViewTxn(
             reads=keys,
             open_view="VIEW_KIND_TRANSACTION",
@@ -405,7 +391,7 @@ class Run(Notifier):
             self.notify()
 
     @contextmanager
-    def _requesting(self, hint: bytes, subject: str, contains: Callable[[bytes], bool]) -> Iterator[None]:
+    def _requesting(self, hint: bytes, subject: str) -> Iterator[None]:
         """Makes the first error of a request the failure of the run."""
         self.check_failure()
         try:
@@ -413,8 +399,7 @@ class Run(Notifier):
         except NoriError as failure:
             prefix = f"Conflict on {subject}: " if isinstance(failure, ConflictError) else ""
             if self.failure is None:
-                self.failure, self._is_in_failed_read = copy_error(failure, prefix), contains
-                self.contended = hint
+                self.failure, self.contended = copy_error(failure, prefix), hint
             raise copy_error(self.failure) from None
 
     def check_failure(self) -> None:

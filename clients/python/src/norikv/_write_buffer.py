@@ -6,7 +6,6 @@ from typing import Any, cast
 
 from ._clock import wall_time
 from ._errors import NoriError, error
-from ._reruns import ClientReads
 from ._rows import Delete, Put, ScanPage
 from ._transactions import Check, Increment, Touch, Write
 from ._types import Entry, KeyEntry, Version, quoted
@@ -23,13 +22,12 @@ class WriteBuffer:
     So the buffer itself judges the checks and increments that depend on its writes.
     """
 
-    def __init__(self, client_reads: ClientReads) -> None:
-        self._client_reads = client_reads
+    def __init__(self) -> None:
         self._is_written_since_check: dict[bytes, bool] = {}
         self.checks: list[Check] = []
         """The function's conditions on the stored state."""
         self.rejection: NoriError | None = None
-        """The first check or increment that has failed against the function's own writes, or the first lost update."""
+        """The first check or increment that has failed against the function's own writes."""
         self._writes: dict[bytes, Write] = {}
         self.touched: list[bytes] = []
         """The keys whose touch another write has replaced. They must still exist at the commit."""
@@ -61,14 +59,8 @@ class WriteBuffer:
         if isinstance(earlier, Touch) and not isinstance(merged, Touch):
             self.touched.append(write.key)
         self._writes[write.key] = merged
-        if isinstance(write, Touch):
-            return
-        if write.key in self._is_written_since_check:
+        if not isinstance(write, Touch) and write.key in self._is_written_since_check:
             self._is_written_since_check[write.key] = True
-        if self._client_reads.on_buffered(write.key, not isinstance(write, Increment)):
-            what = "The function read it through the client between two writes through tx"
-            message = f"Read key {quoted(write.key)} through tx. {what}, which would lose the first write"
-            self.rejection = self.rejection or error("INVALID_ARGUMENT", message)
 
     def _merge(self, first: Write, second: Write) -> Write | None:
         if not (isinstance(second, Increment) and isinstance(first, (Put, Delete))):

@@ -34,6 +34,11 @@
 #   sh scripts/golden.sh 41c0147a packages/norikv-server/test/backup/repository backups-2-level-14-41c0147a-five
 #   sh scripts/golden.sh 41c0147a packages/norikv-server/test/cli prepared-41c0147a held-41c0147a five-41c0147a \
 #     undo-41c0147a damaged-41c0147a
+#   sh scripts/golden.sh e538186c packages/nori-raft/test/node value-e538186c stream-e538186c
+#   sh scripts/golden.sh e538186c packages/norikv-server/test/cluster level-15
+#   sh scripts/golden.sh e538186c packages/norikv-server/test/embedded embedded-e538186c
+#   sh scripts/golden.sh e538186c packages/norikv-server/test/backup/repository backups-2-level-15-e538186c
+#   sh scripts/golden.sh e538186c packages/norikv-server/test/cli prepared-e538186c plan-e538186c
 #
 # Existing golden data is never overwritten: remove it first.
 set -eu
@@ -56,11 +61,11 @@ if grep -q -e --no-declarations scripts/build.sh; then sh scripts/build.sh --no-
 cp -R "$here/packages/nori-testkit/src" packages/nori-testkit/
 cp "$here/scripts/releases.mjs" scripts/
 server=packages/norikv-server/test
-case "$tests" in "$server"/*)
-  tar -c -C "$here/$server" node-process.ts cluster/launch.ts cluster/requests.ts cluster/server-cluster.ts \
+# Releases before 0.8.0 get its cluster harness. Today's runs commands that they lack.
+if git merge-base --is-ancestor "$commit" e538186c; then
+  git archive "e538186c:$server" node-process.ts cluster/launch.ts cluster/requests.ts cluster/server-cluster.ts \
     cluster/handshake.ts cluster/https-fetch.ts cluster/child/routes.cjs | tar -x -C "$server"
-  ;;
-esac
+fi
 PATH="$PWD/node_modules/.bin:$PATH"
 for name in "$@"; do
   # shellcheck disable=SC2086 # It may be a pattern.

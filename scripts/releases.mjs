@@ -19,6 +19,7 @@ export const RELEASES = [
   { commit: '305757dd', version: '0.5.0', level: 12 },
   { commit: '5df5dea6', version: '0.6.0', level: 13 },
   { commit: '41c0147a', version: '0.7.0', level: 14 },
+  { commit: 'e538186c', version: '0.8.0', level: 15 },
 ];
 
 /** @type {(commit: string, root?: string) => boolean} False in a shallow clone or a source archive, and without git. */

@@ -33,8 +33,8 @@ if (level?.startsWith('level-') === true) {
 }
 /** The clusters take four times as long as the single nodes. */
 const ENDING = IS_LONG || level !== undefined ? '.br' : 'one-node.br';
-/** Only the soak opens these. Those of levels 10 and 14, or the encrypted one of 0.3.0, have their features. */
-const COVERED = /^level-(7|8-5b7106a6|9|11|11-bb1a62d2-plain|11-8e544579|12|13)\//;
+/** Only the soak opens these. Those of levels 10 and 15, or the encrypted one of 0.3.0, have their features. */
+const COVERED = /^level-(7|8-5b7106a6|9|11|11-bb1a62d2-plain|11-8e544579|12|13|14)\//;
 const golden = readdirSync(FOLDER, { recursive: true, encoding: 'utf8' }).filter(
   (name) => name.endsWith(ENDING) && (IS_SOAK || level !== undefined || !COVERED.test(name)),
 );

@@ -9,9 +9,12 @@ import { build, version as ESBUILD_VERSION, type Plugin } from 'esbuild';
 import type { NoriClient } from 'norikv-client';
 
 import { hasReleased, RELEASES } from '../../../../scripts/releases.mjs';
+import { BASE_RELEASE } from '../../src/domain/cluster/features.js';
 
 export { hasReleased, RELEASES };
 export const LATEST = RELEASES.at(-1)!;
+/** The oldest release that runs beside this build. An upgrade from it raises the feature level. */
+export const BASE = RELEASES.find(({ version }) => version === BASE_RELEASE)!;
 
 const ROOT = fileURLToPath(new URL('../../../../', import.meta.url));
 /** Here the builds find their third-party packages, because the root package depends on all that any package needs. */
@@ -50,7 +53,7 @@ export const buildReleased = async (commit: string): Promise<string> => {
   return binary;
 };
 
-/** What the simulation needs of the latest release, by source file. */
+/** What the simulation needs of the base release, by source file. */
 const SIMULATED = {
   'norikv-server/src/node.ts': 'startNodeOn',
   'norikv-server/src/adapters/requests/readiness.ts': 'Readiness',
@@ -61,9 +64,9 @@ const SIMULATED = {
   'nori-raft/src/tcp-transport.ts': 'TcpTransport',
 };
 
-/** @returns the module of the latest release that exports {@link SIMULATED} */
+/** @returns the module of the base release that exports {@link SIMULATED} */
 export const buildReleasedNode = async (): Promise<string> =>
-  join(dirname(await buildReleased(LATEST.commit)), 'node.js');
+  join(dirname(await buildReleased(BASE.commit)), 'node.js');
 
 export const importReleasedNode = async () => import(/* @vite-ignore */ pathToFileURL(await buildReleasedNode()).href);
 
@@ -76,7 +79,7 @@ const bundle = async (commit: string, sources: string, outdir: string): Promise<
   writeFileSync(join(packages, 'node.ts'), exports.join('\n'));
   await build({
     entryPoints: {
-      ...(commit === LATEST.commit && { node: join(packages, 'node.ts') }),
+      ...(commit === BASE.commit && { node: join(packages, 'node.ts') }),
       cli: join(packages, 'norikv-server/src/cli/main.ts'),
       client: join(packages, 'norikv-client/src/index.ts'),
       raft: join(packages, 'nori-raft/src/index.ts'),

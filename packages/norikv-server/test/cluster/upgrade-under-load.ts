@@ -8,14 +8,7 @@ import { Fleet } from '../../src/cli/deploy/fleet.js';
 import { BASE_LEVEL, FEATURE_LEVEL } from '../../src/domain/cluster/features.js';
 import { norikv } from '../cli/norikv.js';
 import { Load } from './load.js';
-import {
-  buildReleased,
-  connectReleased,
-  hasReleased,
-  LATEST,
-  type Release,
-  type ReleasedClient,
-} from './released-build.js';
+import { buildReleased, connectReleased, hasReleased, type Release, type ReleasedClient } from './released-build.js';
 import { ServerCluster } from './server-cluster.js';
 import { UpgradeFeatures } from './upgrade-features.js';
 
@@ -63,14 +56,14 @@ const ledger = () => {
   };
 };
 
-export const testUpgrade = (): void =>
-  testWith(LATEST.commit)('the latest release is upgraded node by node, under load', OPTIONS, async () => {
+export const testUpgrade = ({ commit, version, level }: Release): void =>
+  testWith(commit)(`${version} is upgraded node by node, under load`, OPTIONS, async () => {
     // Only with many groups do both builds lead at once.
-    const { one, released } = await startReleased(LATEST.commit, ['--replication-groups', '24']);
+    const { one, released } = await startReleased(commit, ['--replication-groups', '24']);
     const features = new UpgradeFeatures(one, await one.client({ timeoutMs: 60_000 }), released);
     let round = 0;
     const expectMixed = async (): Promise<void> => {
-      await untilLevel(one, BASE_LEVEL);
+      await untilLevel(one, level);
       await features.count(round++);
       await features.expectExpiring();
       await features.expectKeyRanges();
@@ -101,23 +94,23 @@ export const testUpgrade = (): void =>
     await Promise.race([features.expectWatched(round), one.broken]);
   });
 
-export const testRollback = (): void =>
-  testWith(LATEST.commit)('the latest release is upgraded with a hold, split, and rolled back', OPTIONS, async () => {
-    const { one, released } = await startReleased(LATEST.commit);
+export const testRollback = ({ commit, version, level }: Release): void =>
+  testWith(commit)(`${version} is upgraded with a hold, split, and rolled back`, OPTIONS, async () => {
+    const { one, released } = await startReleased(commit);
     const client = await one.client({ timeoutMs: 60_000 });
     const features = new UpgradeFeatures(one, client, released);
     const { write, check } = ledger();
     await features.putExpiring();
     // The variable stays set during the rollback.
-    one.env = { NORIKV_HOLD_FEATURE_LEVEL: String(BASE_LEVEL) };
+    one.env = { NORIKV_HOLD_FEATURE_LEVEL: String(level) };
     for (const number of one.numbers) {
       await one.upgrade(number);
       await untilReady(one, number);
       await write(client);
     }
-    for (const number of one.numbers) await expect.poll(() => one.metric(number, HOLD), WAIT).toBe(BASE_LEVEL);
+    for (const number of one.numbers) await expect.poll(() => one.metric(number, HOLD), WAIT).toBe(level);
     const status = await norikv(['status'], { env: one.commandEnv });
-    expect(status.text).toMatch(/feature level +14 \(supported: \d+\), held at 14 by n1, n2, n3/);
+    expect(status.text).toMatch(new RegExp(`feature level +${level}\\b.*, held at ${level} by n1, n2, n3`));
     // The command refuses until the restarted nodes are healthy.
     await expect.poll(() => norikv(['split'], { env: one.commandEnv }), WAIT).toMatchObject({ code: 0 });
     for (const number of one.numbers) await untilReady(one, number);
@@ -162,13 +155,13 @@ const deployTo = (one: ServerCluster, version: string): Promise<void> => {
   return deploy(fleet, { starts: true, restarts: true, downgrades: false });
 };
 
-/** The latest release needs a full stop only with a hold. */
-export const testFullStop = ({ commit, version }: Release): void =>
+/** The base release needs a full stop only with a hold, and later ones never. */
+export const testFullStop = ({ commit, version, level }: Release): void =>
   testWith(commit)(`${commit} refuses a rolling upgrade, and takes a full stop without a node`, OPTIONS, async () => {
     const { one, released } = await startReleased(commit);
     const { write, check } = ledger();
     await write(released);
-    const isHeld = commit === LATEST.commit;
+    const isHeld = level === BASE_LEVEL;
     if (isHeld) {
       await deployTo(one, version);
       one.env = { NORIKV_HOLD_FEATURE_LEVEL: '13' };

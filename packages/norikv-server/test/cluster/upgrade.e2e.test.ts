@@ -1,4 +1,5 @@
 // The rolling upgrade from the latest release.
+import { LATEST } from './released-build.js';
 import { testUpgrade } from './upgrade-under-load.js';
 
-testUpgrade();
+testUpgrade(LATEST);

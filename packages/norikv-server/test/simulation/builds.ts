@@ -1,4 +1,4 @@
-// The code that a simulated node runs: this build, or that of the latest release.
+// The code that a simulated node runs: this build, or that of the base release.
 import { pathToFileURL } from 'node:url';
 import { TcpTransport } from 'nori-raft/tcp-transport';
 import { Readiness } from '../../src/adapters/requests/readiness.js';

@@ -1,7 +1,7 @@
 // Declares a test that runs seeds of the cluster simulation. README.md lists the environment variables.
 import { expect, test } from 'vitest';
 import { lacking } from '../../../../test/support/prerequisites.js';
-import { hasReleased, LATEST } from '../cluster/released-build.js';
+import { BASE, hasReleased } from '../cluster/released-build.js';
 import { missingCoverage, totalCoverage } from './coverage.js';
 import { SHORT_MS } from './plan.js';
 import { PROFILES } from './profiles.js';
@@ -17,7 +17,7 @@ const SHRINK_RUNS = 20;
 const canRun = ({ profile }: Run): boolean =>
   !(
     'upgrades' in PROFILES[profile] &&
-    lacking(hasReleased(LATEST.commit), 'fetch the full git history (git fetch --unshallow)')
+    lacking(hasReleased(BASE.commit), 'fetch the full git history (git fetch --unshallow)')
   );
 
 export const testRuns = (title: string, wanted: readonly Run[], workers: number): void => {

@@ -1,4 +1,4 @@
-// Upgrades the simulated hosts from the latest release, whose own build runs on them at first.
+// Upgrades the simulated hosts from the base release, whose own build runs on them at first.
 import type { Rng } from 'nori-testkit';
 import { BASE_LEVEL, FEATURE_LEVEL } from '../../src/domain/cluster/features.js';
 import { hostOf } from './replicas.js';

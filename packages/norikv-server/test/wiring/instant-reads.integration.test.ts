@@ -8,7 +8,7 @@ import { HeldCuts } from '../../src/core/snapshots/held-cuts.js';
 import { SnapshotScans } from '../../src/core/snapshots/snapshot-scans.js';
 import { NodeError } from '../../src/domain/node-error.js';
 import { splitTxn } from '../../src/domain/txn/parts.js';
-import { hasReleased, importReleasedNode, LATEST } from '../cluster/released-build.js';
+import { BASE, hasReleased, importReleasedNode } from '../cluster/released-build.js';
 import { text, utf8 } from '../core/fixture.js';
 import { check, incrementOf, putOf, requestOf, touchOf, transact, valuesOf } from '../core/txns.js';
 import { GROUPS, SnapshotCluster } from './snapshot-cluster.js';
@@ -233,8 +233,8 @@ test('a cut trusts a lease only if all its callers do (rule 20)', async () => {
   expect(barriers).toHaveBeenCalledTimes(GROUPS.length);
 });
 
-test.skipIf(lacking(hasReleased(LATEST.commit), 'fetch the full git history'))(
-  'first pages and read-only transactions have the right sum beside nodes of the last release',
+test.skipIf(lacking(hasReleased(BASE.commit), 'fetch the full git history'))(
+  'first pages and read-only transactions have the right sum beside nodes of the base release',
   { timeout: 120_000 },
   async () => {
     c = new SnapshotCluster(3, GROUPS.length, { leaderPlacement: 'spread' });

@@ -3,7 +3,7 @@ import { lacking } from '../../../../test/support/prerequisites.js';
 import { ClusterDirectory } from '../../src/core/cluster/cluster-directory.js';
 import { BASE_LEVEL, FEATURE_LEVEL } from '../../src/domain/cluster/features.js';
 import { META_GROUP } from '../../src/domain/cluster/groups.js';
-import { hasReleased, importReleasedNode, LATEST } from '../cluster/released-build.js';
+import { BASE, hasReleased, importReleasedNode } from '../cluster/released-build.js';
 import { putOf, transact } from '../core/txns.js';
 import { add } from '../domain/users/samples.js';
 import { isReady, type StartOptions, VirtualCluster, type VirtualNode } from './virtual-cluster.js';
@@ -102,8 +102,8 @@ describe('with a build of a higher level', () => {
   });
 });
 
-describe.skipIf(lacking(hasReleased(LATEST.commit), 'fetch the full git history (git fetch --unshallow)'))(
-  'from the latest release',
+describe.skipIf(lacking(hasReleased(BASE.commit), 'fetch the full git history (git fetch --unshallow)'))(
+  'from the base release',
   () => {
     let released: StartOptions;
     let held: StartOptions;

@@ -6,7 +6,7 @@ import { lacking } from '../../../../test/support/prerequisites.js';
 import { snapshotConditions } from '../../src/core/monitoring/snapshot-checks.js';
 import { decodeView, encodeView } from '../../src/core/requests/view-envelope.js';
 import { SnapshotScans } from '../../src/core/snapshots/snapshot-scans.js';
-import { hasReleased, importReleasedNode, LATEST } from '../cluster/released-build.js';
+import { BASE, hasReleased, importReleasedNode } from '../cluster/released-build.js';
 import { text, utf8, write } from '../core/fixture.js';
 import { deleteOf, putOf, touchOf } from '../core/txns.js';
 import { GROUPS, SnapshotCluster } from './snapshot-cluster.js';
@@ -256,7 +256,7 @@ describe.each(['spread', 'gather'])('with %s leaders', (placement) => {
   });
 });
 
-test.skipIf(lacking(hasReleased(LATEST.commit), 'fetch the full git history'))(
+test.skipIf(lacking(hasReleased(BASE.commit), 'fetch the full git history'))(
   'a long scan keeps the keys that an upgraded group removes before its first expiry event',
   async () => {
     c = new SnapshotCluster(3, GROUPS.length, { leaderPlacement: 'spread' });

@@ -7,6 +7,7 @@ import math
 import re
 import sys
 import threading
+import traceback
 from base64 import b64decode, b64encode
 from collections.abc import Callable
 from concurrent.futures import CancelledError, ThreadPoolExecutor
@@ -127,13 +128,18 @@ def key_format(db: Any, request: Request) -> Any:
     layout = request["layout"]
     keys = norikv.keys.KeyFormat(*(getattr(norikv.keys, e[1:-1].upper()) if e[0] == "<" else e for e in layout))
     epoch = datetime(1970, 1, 1, 2, tzinfo=timezone(timedelta(hours=2)))
-    kinds = {"<integer>": int, "<float>": float, "<date>": lambda ms: epoch + timedelta(milliseconds=int(ms))}
+    kinds = {
+        "<integer>": int,
+        "<int64>": int,
+        "<float>": float,
+        "<date>": lambda ms: epoch + timedelta(milliseconds=int(ms)),
+    }
     converters = [kinds.get(each, str) for each in layout if each[0] == "<"]
     values = [convert(part) for convert, part in zip(converters, request.get("parts", ()))]
     if "bounds" not in request:
         return keys.key(*(keys.parse(request["text"]) if "text" in request else values))
     bounds = {name.replace("from", "from_"): converters[len(values)](part) for name, part in request["bounds"].items()}
-    return db.count(**keys.range(*values, **bounds))
+    return (db.delete_range if request.get("delete") else db.count)(**keys.range(*values, **bounds))
 
 
 async def resolved(result: Any) -> Any:
@@ -322,6 +328,7 @@ def watched(batch: norikv.WatchBatch) -> Request:
     changes = [
         present(kind=each.kind, key=encode(each.key), value=None if each.value is None else encode(each.value))
         | versioned(each)
+        | present(expired=each.expired or None)
         for each in batch.changes
     ]
     state = present(cursor=batch.cursor, resume=batch.resume, synced=batch.synced, reset=batch.reset)
@@ -382,6 +389,8 @@ ENCODERS: dict[str, Callable[[Any], Request]] = {
 def succeeded(op: str, request: Request, result: Any) -> Request:
     if op == "lock" and result is not None:
         LOCKS[request["name"]] = result
+    if op == "keyFormat" and request.get("delete"):
+        op = "deleteRange"
     return ENCODERS[op](result) if op in ENCODERS else {}
 
 
@@ -390,11 +399,16 @@ CODES |= {StopIteration: "CANCELLED", StopAsyncIteration: "CANCELLED"}
 
 
 def failed(error: BaseException) -> Request:
+    logged = "".join(traceback.format_exception(error)) + repr(error)
     if not isinstance(error, NoriError):
-        return {"error": {"code": CODES.get(type(error), type(error).__name__), "message": str(error)}}
+        return {
+            "error": {"code": CODES.get(type(error), type(error).__name__), "message": str(error), "logged": logged}
+        }
     details = present(current=error.current and str(error.current), expiresAtMs=expiry_ms(error))
     details |= present(key=error.key and encode(error.key), lastKey=error.last_key and encode(error.last_key))
-    return {"error": {"code": error.code, "message": error.message, "deleted": error.deleted, **details}}
+    return {
+        "error": {"code": error.code, "message": error.message, "logged": logged, "deleted": error.deleted, **details}
+    }
 
 
 def respond(id_: int, result: Request) -> None:

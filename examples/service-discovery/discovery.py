@@ -22,14 +22,14 @@ def register(db: norikv.Client, name: str, url: str) -> None:
 
 def follow(db: norikv.Client) -> None:
     services, shown = {}, None
-    for batch in db.watch(prefix=PREFIX, initial=True, expiries=True):
+    for batch in db.watch(prefix=PREFIX, initial=True):
         if batch.reset:
             services.clear()
         for change in batch.changes:
             name = change.key.decode().removeprefix(PREFIX)
             if change.kind == "put":
                 services[name] = change.text
-            elif change.kind in ("delete", "expire"):
+            elif change.kind == "delete":
                 services.pop(name, None)
         if batch.synced and services != shown:
             print(shown := services.copy(), flush=True)

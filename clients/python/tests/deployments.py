@@ -38,7 +38,7 @@ def use_greenlets(db: norikv.Client) -> None:
     gevent = patch()
     gevent.joinall([gevent.spawn(db.put, f"green {number}", "1") for number in range(20)], raise_error=True)
     with db.watch("a") as watch:
-        assert next(watch).synced
+        assert next(watch).cursor
     with gevent.Timeout(0.01, False):
         while True:
             db.put("silent", "1")
@@ -73,10 +73,10 @@ def fork_and_exit_while_watching() -> None:
         with contextlib.suppress(norikv.NoriError):
             next(watch)
             raise AssertionError("the child has read its parent's watch")
-        assert next(db.watch("child")).synced
+        assert next(db.watch("child")).cursor
 
     db = connect()
-    watch = db.watch("parent")
+    watch = db.watch("parent", initial=True)
     next(watch)
     in_child(child)
     assert not next(watch).synced
@@ -148,7 +148,7 @@ def fork_beside_busy_greenlets() -> None:
             block(0.0002)
             gevent.sleep(0)
 
-    with connect() as db, db.watch("parent") as watch:
+    with connect() as db, db.watch("parent", initial=True) as watch:
         next(watch)
         busy = [gevent.spawn(compute) for _ in range(200)]
         child = os.fork() or os._exit(0)
@@ -162,7 +162,7 @@ def fork_twice() -> None:
     gevent = patch()
     failures = []
     gevent.get_hub().print_exception = sys.unraisablehook = lambda *failure: failures.append(failure)
-    with connect() as db, db.watch("parent") as watch:
+    with connect() as db, db.watch("parent", initial=True) as watch:
         next(watch)
 
         def child() -> None:

@@ -28,7 +28,10 @@ NUMBERS = {code: number for number, code in ERROR_CODES.items()}
 
 
 class FakeWatch:
-    """One ``Kv.Watch`` call. It starts with an empty batch whose cursor is ``start``, unless it resumes."""
+    """One ``Kv.Watch`` call. It starts with an empty batch whose cursor is ``start``, unless it resumes later.
+
+    A watch of the key ``silent`` gets only the test's responses.
+    """
 
     def __init__(self, request: bytes, context: Any) -> None:
         self.request = WatchRequest.FromString(request)
@@ -40,12 +43,15 @@ class FakeWatch:
         if not context.add_callback(lambda: self._responses.put(None)):
             # The call has already ended.
             self._responses.put(None)
-        if not self.request.cursor:
-            self._responses.put(WatchResponse(cursor="start", synced=True))
+        if self.request.cursor in ("", "start") and b"silent" not in self.request.keys:
+            self.start()
 
     def put(self, cursor: str, value: bytes = b"1") -> None:
         columns = {"kinds": b"\1", "keys": [b"a"], "values": [value], "terms": [1], "indexes": [1]}
         self._responses.put(WatchResponse(cursor=cursor, synced=True, **columns))
+
+    def start(self) -> None:
+        self._responses.put(WatchResponse(cursor="start", synced=True))
 
     def fail(self, code: str) -> None:
         self._responses.put(ErrorDetail(code=NUMBERS[code], message="as planned"))

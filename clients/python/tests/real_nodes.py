@@ -67,12 +67,11 @@ class KeepTtlTest(NodesTest):
         self.assertIsNone(db.get(key).expires_at)
 
     def test_conditions_fail_as_for_a_plain_put(self) -> None:
-        version = self.db.put(self.key, "", keep_ttl=True, if_absent=True)
-        self.assertIsNone(self.db.get(self.key).expires_at)
-        for code, condition in (("ALREADY_EXISTS", {"if_absent": True}), ("VERSION_MISMATCH", {"if_version": "0.1"})):
+        version = self.db.put(self.key, "")
+        for key, condition, current in ((self.key, {"if_version": "0.1"}, version), (self.key + "absent", {}, None)):
             with self.assertRaises(norikv.ConditionError) as raised:
-                self.db.put(self.key, "", keep_ttl=True, **condition)
-            self.assertEqual((raised.exception.code, raised.exception.current), (code, version))
+                self.db.put(key, "", keep_ttl=True, **condition)
+            self.assertEqual((raised.exception.key, raised.exception.current), (key.encode(), current))
 
     def test_mistakes_are_named(self) -> None:
         db, invalid = self.db, norikv.InvalidArgumentError
@@ -80,19 +79,16 @@ class KeepTtlTest(NodesTest):
         self.assertRaisesRegex(invalid, "mutually exclusive", db.update, "a", self.fail, ttl=1, keep_ttl=True)
         self.assertRaisesRegex(TypeError, "True or False", db.put, "a", "", keep_ttl="false")
         self.assertRaisesRegex(TypeError, "Did you mean .keep_ttl", db.put, "a", "", keepttl=True)
-        self.assertRaisesRegex(TypeError, "Did you mean .expiries", db.watch, "a", expires=True)
+        self.assertRaisesRegex(invalid, "mutually exclusive", db.put, "a", "", keep_ttl=True, if_absent=True)
 
 
 class WatchTest(NodesTest):
-    def test_only_a_watch_that_asks_gets_the_expiry(self) -> None:
-        with self.db.watch(self.key, expiries=True) as asking, self.db.watch(self.key) as plain:
-            self.db.put(self.key, "", ttl=0.05)
-            changes = (change for batch in asking for change in batch.changes)
-            put = next(changes)
-            self.assertEqual(next(changes), put._replace(kind="expire", value=None))
-            self.db.put(self.key, "", if_absent=True)
-            changes = (change for batch in plain for change in batch.changes)
-            self.assertEqual([next(changes).kind, next(changes).kind], ["put", "put"])
+    def test_a_watch_that_is_read_late_has_the_put_and_its_expiry(self) -> None:
+        watch = self.db.watch(self.key)
+        self.db.put(self.key, "", ttl=0.05)
+        changes = (change for batch in watch for change in batch.changes)
+        put = next(changes)
+        self.assertEqual((put.kind, next(changes)), ("put", put._replace(kind="delete", value=None, expired=True)))
 
     def test_a_consumer_that_has_paused_is_synced_only_with_the_last_change(self) -> None:
         for size in (1, 20_000):

@@ -267,9 +267,9 @@ class OwnReadsTest(ViewsTest):
                 if choice == 0:
                     tx.put(key, value := str(rng.random()), ttl=hours * HOUR or None)
                     model[key] = (value, hours)
-                elif choice == 1:
+                elif choice == 1 and key in model:
                     tx.put(key, "kept", keep_ttl=True)
-                    model[key] = ("kept", model.get(key, ("", 0))[1])
+                    model[key] = ("kept", model[key][1])
                 elif choice == 2:
                     tx.delete(key)
                     model.pop(key, None)
@@ -404,7 +404,7 @@ class UnfinishedTest(ViewsTest):
             is_rerun.clear()
             with self.assertRaises(norikv.DeadlineExceededError) as caught:
                 self.db.transact(read, timeout=next(timeouts))
-            return bool(re.search("Conflict on key.*waiting to be sent", caught.exception.message))
+            return bool(re.search("Conflict on a key.*waiting to be sent", caught.exception.message))
 
         # The first run must fit into the timeout.
         is_rerun, timeouts = threading.Event(), itertools.count(0.5)

@@ -56,7 +56,7 @@ class ArgumentsTest(unittest.TestCase):
             (lambda: db.txn(reads=["a"] * 1001), "limit is 1000"),
             (lambda: db.txn(reads="ab"), "reads must be a list"),
             (lambda: db.txn(checks=[Put("a", "1")]), "takes norikv.Check"),
-            (lambda: db.txn(writes=[Put("a", "1"), Delete("a")]), "'a' twice"),
+            (lambda: db.txn(writes=[Put("a", "1"), Delete("a")]), "a key twice"),
             (lambda: db.txn(writes=[Put("a", "1", if_absent=True)]), "add a norikv.Check"),
             (lambda: db.txn(writes=[Put(key, b"x" * 2**20) for key in "ab"]), "bytes; the limit"),
             (lambda: db.increment("a", 2**63), "by is out of range"),

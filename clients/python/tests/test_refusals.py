@@ -43,7 +43,7 @@ OTHER_PARAMETERS = {
     *("self", "value", "default", "function", "operations", "reads", "writes", "by", "all", "cursor"),
     *("ttl", "keep_ttl", "timeout", "consistency", "max_staleness", "max_attempts", "progress_interval", "limit"),
     *("reverse", "keys_only", "snapshot", "with_expiry", "with_versions", "initial", "partial"),
-    *("expiries", "endpoints", "connect_timeout", "tls", "token", "cluster_id", "lazy", "pipeline_upgrade"),
+    *("endpoints", "connect_timeout", "tls", "token", "cluster_id", "lazy", "pipeline_upgrade"),
     *("pending_operations_max", "pending_bytes_max", "ca", "ca_file", "server_name"),
 }
 
@@ -106,7 +106,7 @@ class RefusalsTest(unittest.TestCase):
     async def check_asyncio(self) -> None:
         async with norikv.connect(self.node.address, timeout=60, connect_timeout=60) as db:
             snapshot = norikv.AsyncSnapshot(db, view_of(db))
-            for target in (db, snapshot, db.watch("a"), object.__new__(norikv.AsyncLock)):
+            for target in (db, snapshot, db.watch("a", initial=True), object.__new__(norikv.AsyncLock)):
                 await self.check_methods(target)
             # Each refused read has to be awaited inside the function.
             await db.transact(self.check_methods)
@@ -125,7 +125,7 @@ class RefusalsTest(unittest.TestCase):
     def test_no_call_sends_anything(self) -> None:
         with norikv.Client(self.node.address, timeout=60, connect_timeout=60) as db:
             snapshot = norikv.Snapshot(db, view_of(db))
-            for target in (db, snapshot, db.watch("a"), object.__new__(norikv.Lock)):
+            for target in (db, snapshot, db.watch("a", initial=True), object.__new__(norikv.Lock)):
                 self.check_blocking(target)
             db.transact(self.check_blocking)
             asyncio.run(self.check_asyncio())

@@ -7,6 +7,7 @@ import json
 import math
 import pickle
 import random
+import traceback
 import unittest
 from decimal import Decimal
 from typing import Any
@@ -30,18 +31,30 @@ class ValuesTest(unittest.TestCase):
             self.assertEqual(norikv.Entry(b"a", to_json("a", value), VERSION).json(), value)
         self.assertIsNone(norikv.Change("delete", b"a", None, VERSION, None).json())
 
-    def test_a_value_without_a_json_form_names_its_key(self) -> None:
+    def assert_only_a_field_has_the_key(self, kind: type, call: Any, *arguments: Any) -> None:
+        with self.assertRaises(kind) as caught:
+            call(*arguments)
+        failure = caught.exception
+        self.assertEqual(failure.key, b"culprit")
+        logged = [repr(failure), repr(failure.__cause__), *traceback.format_exception_only(failure)]
+        self.assertNotRegex("".join(logged), "culprit|secret")
+
+    def test_text_without_a_utf8_form_is_refused(self) -> None:
+        self.assert_only_a_field_has_the_key(InvalidArgumentError, Put, "culprit", "secret\ud800")
+        self.assert_only_a_field_has_the_key(InvalidArgumentError, to_json, "culprit", ["\ud83d\ude00"])
+
+    def test_a_value_without_a_json_form_has_its_key(self) -> None:
         cycle: list[object] = []
         cycle.append(cycle)
         for value in (math.nan, {"a": [math.inf]}, {1}, b"", cycle, norikv.KEEP):
-            self.assertRaisesRegex(InvalidArgumentError, "'culprit'", to_json, "culprit", value)
+            self.assert_only_a_field_has_the_key(InvalidArgumentError, to_json, "culprit", value)
 
     def test_a_value_without_a_json_form_names_the_path(self) -> None:
         for value, expected in (
             ({"items": [1, {"unit price": math.nan}]}, '$.items[1]["unit price"] is nan'),
             ({"roles": {"admin"}}, "$.roles has the type set"),
             ([Decimal("0.1")], "$[0] has the type Decimal"),
-            ({"votes": {"1": 5, 1: 1}}, 'two keys of $.votes become "1"'),
+            ({"votes": {"1": 5, 1: 1}}, "two keys of $.votes become the same name"),
             ({None: 1}, "a key of $ is None"),
             ([{True: 1}], "a key of $[0] is True"),
             ({1e22: 1, "1e+22": 2}, "two keys of $"),
@@ -73,12 +86,12 @@ class ValuesTest(unittest.TestCase):
                 _encode_at(value, "$", set()), json.dumps(value, ensure_ascii=False, separators=(",", ":"))
             )
 
-    def test_an_undecodable_value_names_its_key(self) -> None:
-        for value in (b" ", b"NaN", b"[-Infinity]", b"[" * 10**6, "1".encode("utf-16")):
+    def test_an_undecodable_value_has_its_key(self) -> None:
+        for value in (b" ", b"NaN", b"[-Infinity]", b"[" * 10**6, b"secret", "1".encode("utf-16"), b"secret\xff"):
             entry = norikv.Entry(b"culprit", value, VERSION)
             for each in (entry, norikv.Change("put", *entry, None)):
-                self.assertRaisesRegex(InvalidArgumentError, "'culprit'", each.json)
-        self.assertRaisesRegex(UnicodeDecodeError, "'culprit'", lambda: entry.text)
+                self.assert_only_a_field_has_the_key(InvalidArgumentError, each.json)
+        self.assert_only_a_field_has_the_key(UnicodeDecodeError, lambda: entry.text)
 
     def test_an_expiry_in_the_past_gives_a_positive_delay_and_survives_pickling(self) -> None:
         failure = pickle.loads(pickle.dumps(out_of_range("", b"a", None, 5.0)))
@@ -105,7 +118,7 @@ class ValuesTest(unittest.TestCase):
             ("put", "touch"): Put("a", "1", ttl=2),
             ("keep", "keep"): Put("a", "2", keep_ttl=True),
             ("keep", "touch"): Put("a", "1", ttl=2),
-            ("delete", "keep"): Put("a", "2"),
+            ("delete", "keep"): Delete("a"),
             ("touch", "keep"): Put("a", "2", ttl=1),
             ("touch", "touch"): Touch("a", ttl=2),
             ("put", "add"): Put("a", "3", ttl=1),
@@ -129,7 +142,10 @@ class ValuesTest(unittest.TestCase):
                     self.assertRaisesRegex(InvalidArgumentError, "Read first", buffer.add, writes[second](2))
                 expected = merged.get((first, second), writes[first](1))
                 self.assertEqual(list(map(_encode_write, buffer.all())), [_encode_write(expected)])
-                self.assertEqual(bool(buffer.touched), first == "touch" and second in ("put", "keep", "delete"))
+                replacing = {"touch": ("put", "keep", "delete"), "keep": ("put", "touch", "delete")}
+                self.assertEqual(bool(buffer.touched), second in replacing.get(first, ()))
+                rejection = "VERSION_MISMATCH" if (first, second) == ("delete", "keep") else None
+                self.assertEqual(buffer.rejection and buffer.rejection.code, rejection)
 
     def test_merged_increments_accept_the_values_that_they_accept_in_sequence(self) -> None:
         def accepts(value: int, *increments: Any) -> bool:

@@ -1,6 +1,7 @@
 """Watches of both clients, over real connections."""
 
 import asyncio
+import contextlib
 import threading
 import unittest
 from concurrent.futures import ThreadPoolExecutor
@@ -20,14 +21,14 @@ class WatchesTest(unittest.TestCase):
         self.addCleanup(self.db.close)
 
     def open(self) -> tuple[norikv.Watch, FakeWatch]:
-        watch = self.db.watch("a", progress_interval=60)
+        watch = self.db.watch("a", initial=True, progress_interval=60)
         self.assertEqual(next(watch), norikv.WatchBatch([], "start", True, False, 0))
         return watch, self.node.watches.get(timeout=60)
 
     def test_a_watch_resumes_with_a_fresh_token_and_ends_with_the_error_of_the_node(self) -> None:
         watch, served = self.open()
         served.put("one")
-        self.assertEqual(next(watch).changes, [("put", b"a", b"1", (1, 1), None)])
+        self.assertEqual(next(watch).changes, [("put", b"a", b"1", (1, 1), None, False)])
         self.node.token = "new"
         served.fail("UNAUTHENTICATED")
         self.assertEqual(next(watch), norikv.WatchBatch([], "one", False, False, 0))
@@ -35,6 +36,42 @@ class WatchesTest(unittest.TestCase):
         self.assertEqual(served.request.cursor, "one")
         served.fail("COMPACTED")
         self.assertRaisesRegex(norikv.CompactedError, "as planned", next, watch)
+
+    def test_a_watch_starts_at_its_call_and_holds_no_stream_until_it_is_read(self) -> None:
+        watch = self.db.watch("a", progress_interval=60)
+        first = self.node.watches.get_nowait()
+        self.assertTrue(first.request.expiries)
+        eventually(lambda: not first.is_active())
+        self.assertTrue(self.node.watches.empty())
+        self.assertEqual([next(watch)[:3], next(watch)[:3]], [([], "start", False), ([], "start", True)])
+        self.assertEqual(self.node.watches.get_nowait().request.cursor, "start")
+
+    def test_only_writes_wait_for_a_starting_asyncio_watch(self) -> None:
+        async def run() -> None:
+            async with norikv.connect(self.node.address, **self.options) as db:
+                watch = db.watch("silent", progress_interval=60)
+                put, lock = asyncio.create_task(db.put("write", "")), asyncio.create_task(db.try_lock("silent lock"))
+                served = await asyncio.to_thread(self.node.watches.get, timeout=60)
+                await db.get("read")
+                self.assertEqual((self.node.keys(), db._sessions.locks.has_started), ([b"read"], False))
+                lock.cancel()
+                served.start()
+                await put
+                self.assertEqual((await anext(watch)).cursor, "start")
+
+        asyncio.run(run())
+
+    def test_a_watch_that_a_write_has_overtaken_fails(self) -> None:
+        async def run() -> None:
+            async with norikv.connect(self.node.address, **self.options) as db:
+                watch = db.watch("silent", progress_interval=60)
+                with contextlib.suppress(norikv.DeadlineExceededError, norikv.OutcomeUnknownError):
+                    await db.put("impatient", "", timeout=0.05)
+                await db.put("later", "")
+                with self.assertRaisesRegex(norikv.DeadlineExceededError, "later write"):
+                    await anext(watch)
+
+        asyncio.run(run())
 
     def test_a_watch_needs_no_thread_of_its_own(self) -> None:
         with mock.patch("threading.Thread", wraps=threading.Thread) as thread:

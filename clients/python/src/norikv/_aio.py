@@ -49,7 +49,7 @@ from ._types import (
     decode_json,
 )
 from ._waiting import Acquiring, deadline_after, sleep_async, wait_async
-from ._watch import AsyncWatch
+from ._watch import AsyncWatch, until_watches_start
 
 
 class AsyncClient(Core):
@@ -160,9 +160,9 @@ class AsyncClient(Core):
     ) -> Version:
         """Writes a value and returns its version. With ``ttl``, the key expires after that many seconds.
 
-        With ``keep_ttl``, an existing key keeps its expiry. With neither, the key no longer expires.
+        With ``keep_ttl``, the key must exist, and keeps its expiry. With neither, the key no longer expires.
 
-        :raises ConditionError: the key exists (``if_absent``), or its version differs from ``if_version``
+        :raises ConditionError: the key exists (``if_absent``), is absent (``keep_ttl``), or lacks ``if_version``
         :raises OutcomeUnknownError: the write may or may not have been applied
         """
         row = to_row(Put(key, value, ttl=ttl, keep_ttl=keep_ttl, if_absent=if_absent, if_version=if_version))
@@ -308,7 +308,10 @@ class AsyncClient(Core):
         end: Bytes | None = OMITTED,
         timeout: Seconds | None = None,
     ) -> int:
-        """Like :meth:`delete_prefix`, for the keys of a :meth:`scan`. It refuses a bound that is ``None`` or empty."""
+        """Like :meth:`delete_prefix`, for the keys of a :meth:`scan`. It refuses a bound that is ``None`` or empty.
+
+        It also refuses a key format's range that has neither a prefix nor both bounds.
+        """
         return await self._delete_keys("delete_range", range_to_delete(prefix, start, start_after, end), timeout)
 
     async def _delete_keys(self, method: str, request: Any, timeout: Seconds | None) -> int:
@@ -767,7 +770,6 @@ class AsyncClient(Core):
         prefix: Bytes = OMITTED,
         prefixes: Iterable[Bytes] = OMITTED,
         initial: bool = False,
-        expiries: bool = False,
         partial: bool = False,
         cursor: str | None = None,
         progress_interval: Seconds = 5.0,
@@ -775,17 +777,17 @@ class AsyncClient(Core):
     ) -> AsyncWatch:
         """Streams the changes of keys and prefixes, or of all keys if it names none, in whole transactions.
 
-        The watch starts in ``async with`` or at its first iteration, and reconnects by itself. It raises
-        :class:`CompactedError` if it cannot continue without a gap.
+        Without ``initial`` and ``cursor``, it starts at this call, so it has every later write of this client.
+        A key's expiry is a delete with ``expired``. The watch reconnects by itself, and raises :class:`CompactedError`
+        if it cannot continue without a gap.
 
         :param initial: deliver the existing keys first, as puts
-        :param expiries: also deliver a change of kind ``expire`` when a key expires
         :param partial: no Raft group waits for another, so a transaction may arrive in parts
         :param cursor: continue after the batch that had this ``cursor`` or ``resume``
         :param progress_interval: how often an idle stream proves that it is alive
         :param timeout: the deadline of the first batch
         """
-        request = watch_request(key, keys, prefix, prefixes, initial, cursor, progress_interval, expiries, partial)
+        request = watch_request(key, keys, prefix, prefixes, initial, cursor, progress_interval, partial)
         return AsyncWatch(self, request, timeout)
 
     @guarded
@@ -805,6 +807,7 @@ class AsyncClient(Core):
 
     async def _lock(self, key: Bytes, ttl: Seconds, value: Bytes, timeout: Seconds | None) -> AsyncLock:
         deadline = deadline_after(timeout)
+        await until_watches_start(self._ready_engine(), self._scope(timeout).deadline)
         with self._acquiring(key, ttl, value, self._scope(None), waits=True) as lease:
             await wait_async(lease, lease.is_ready, deadline)
             lease.outcome()
@@ -817,6 +820,7 @@ class AsyncClient(Core):
     ) -> AsyncLock | None:
         """Acquires a lock as :meth:`lock` does, but returns ``None`` if it is held or has waiters."""
         scope, deadline = self._trying(timeout)
+        await until_watches_start(self._ready_engine(), min(scope.deadline, deadline))
         with self._acquiring(key, ttl, value, scope, waits=False) as lease:
             await wait_async(lease, lease.is_ready, deadline)
             return AsyncLock(lease, self._delete) if lease.outcome() else None
@@ -857,7 +861,9 @@ class AsyncClient(Core):
         return check_results(call.results)
 
     def _start(self, task: Task) -> None:  # asyncio only
-        self._fetch_tokens_in(asyncio.get_running_loop())
+        # A watch may be created without an event loop.
+        with contextlib.suppress(RuntimeError):
+            self._fetch_tokens_in(asyncio.get_running_loop())
         super()._start(task)
 
     def _fetch_tokens_in(self, loop: asyncio.AbstractEventLoop) -> None:  # asyncio only
@@ -886,6 +892,8 @@ class AsyncClient(Core):
         if bridge is None or bridge.loop is not loop or bridge.engine is not engine:
             bridge = self._bridge = LoopBridge(loop, engine)
             self._fetch_tokens_in(loop)
+        if engine.starting_watches and call.operations and call.operations[0].writes:
+            await until_watches_start(engine, call.scope.deadline)
         try:
             await bridge.submit(call)
         except BaseException as interruption:

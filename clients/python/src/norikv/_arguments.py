@@ -5,7 +5,7 @@ from collections.abc import Iterable, Mapping
 from datetime import timedelta
 from typing import Any
 
-from ._errors import InvalidArgumentError, with_keys
+from ._errors import InvalidArgumentError
 from ._json import encode
 from ._types import (
     Bytes,
@@ -17,7 +17,6 @@ from ._types import (
     Version,
     VersionLike,
     checked_version,
-    quoted,
 )
 
 KEY_BYTES_MAX = 1024
@@ -48,14 +47,15 @@ def missing(name: str, given: object, remedy: str) -> InvalidArgumentError:
     return InvalidArgumentError("INVALID_ARGUMENT", f"{name} is {state}, so nothing was sent. {remedy}")
 
 
-def to_bytes(name: str, given: Bytes) -> bytes:
+def to_bytes(name: str, given: Bytes, key: bytes | None = None) -> bytes:
     if type(given) is bytes:
         return given
     if isinstance(given, str):
         try:
             return given.encode()
         except UnicodeEncodeError as cause:
-            raise InvalidArgumentError("INVALID_ARGUMENT", f"{name} cannot be encoded as UTF-8: {cause}") from None
+            message = f"{name} has a lone surrogate at position {cause.start}, so it cannot be encoded as UTF-8"
+        raise InvalidArgumentError("INVALID_ARGUMENT", message, key=key)
     if isinstance(given, (bytes, bytearray, memoryview)):
         return bytes(given)
     hint = f"; use str({name})" if isinstance(given, (int, float)) else ""
@@ -69,7 +69,7 @@ def to_key(given: Bytes) -> bytes:
     if 0 < len(key) <= KEY_BYTES_MAX:
         return key
     message = f"The key has {len(key)} bytes; it must have 1 to {KEY_BYTES_MAX}"
-    raise InvalidArgumentError("INVALID_ARGUMENT", with_keys(message, [key] if key else []))
+    raise InvalidArgumentError("INVALID_ARGUMENT", message, key=key or None)
 
 
 def to_json(key: Bytes, value: object) -> bytes:
@@ -78,8 +78,8 @@ def to_json(key: Bytes, value: object) -> bytes:
             raise ValueError("$ is an entry; pass its json(), or a counter's value")
         return encode(value)
     except (ValueError, RecursionError) as cause:
-        message = f"The value for key {quoted(to_key(key))} has no JSON form, and was not written: {cause}"
-        raise InvalidArgumentError("INVALID_ARGUMENT", message) from None
+        message = f"The value has no JSON form, and was not written: {cause}"
+        raise InvalidArgumentError("INVALID_ARGUMENT", message, key=to_key(key)) from None
 
 
 def to_bound(name: str, given: Bytes) -> bytes:
@@ -167,7 +167,9 @@ def to_version(given: VersionLike, name: str = "if_version") -> Version | None:
         return checked_version(*given)
     if isinstance(given, (Entry, Deletion)):
         raise TypeError(f"{name} must be a Version, not {type(given).__name__}; pass its .version")
-    raise TypeError(f"{name} must be a Version returned by put or get, or its text such as '3.14', not {given!r}")
+    raise TypeError(
+        f"{name} must be a Version returned by put or get, or its text such as '3.14', not {type(given).__name__}"
+    )
 
 
 def to_txn_level(consistency: str) -> int:

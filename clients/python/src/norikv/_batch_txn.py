@@ -5,9 +5,9 @@ import re
 from collections.abc import Sequence
 from typing import Any
 
-from ._errors import NoriError, error, naming_keys
+from ._errors import NoriError, error
 from ._rows import Delete, Put, Row
-from ._transactions import TXN_OPERATIONS_MAX, Rejection, Txn, TxnResult, check_of
+from ._transactions import KEEP_TTL_NEEDS_KEY, TXN_OPERATIONS_MAX, Rejection, Txn, TxnResult, check_of
 from ._types import Deletion, Version, Written
 
 _HASH_TAG = re.compile(rb"[^{]*\{([^}]+)\}")
@@ -39,16 +39,18 @@ class BatchTxn(Txn):
     def results(self, result: TxnResult) -> list[Written]:
         """Returns what the client's ``batch`` returns, or raises its error."""
         if result.failed is not None:
-            raise naming_keys(self._error(result.failed), [result.failed.key])
+            raise self._error(result.failed)
         by_key = dict(zip(self.written, result.writes))
         found = {entry.key for entry in result.reads if entry} | {key for key, each in by_key.items() if each.deleted}
         versions = ((write, by_key[write.key].version) for write in self._batch)
         return [each if isinstance(write, Put) else Deletion(write.key in found, each) for write, each in versions]
 
     def _error(self, failed: Rejection) -> NoriError:
+        if failed.reason == "absent":
+            return error("VERSION_MISMATCH", f"{KEEP_TTL_NEEDS_KEY}. Nothing was written", key=failed.key)
         code = "ALREADY_EXISTS" if self._checks[failed.index].absent else "VERSION_MISMATCH"
         state = "does not exist" if failed.current is None else f"exists with version {failed.current}"
-        return error(code, f"The key {state}. Nothing was written", current=failed.current)
+        return error(code, f"The key {state}. Nothing was written", key=failed.key, current=failed.current)
 
 
 def _unconditional(write: Put | Delete) -> Put | Delete:

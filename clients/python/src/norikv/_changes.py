@@ -14,8 +14,8 @@ _RANGES_MAX = 1024
 _PROGRESS_MIN = 0.2
 _PROGRESS_MS_MAX = 60_000
 
-Kind = Literal["put", "delete", "touch", "expire"]
-_KINDS: dict[int, Kind] = {1: "put", 2: "delete", 3: "touch", 4: "expire"}
+Kind = Literal["put", "delete", "touch"]
+_KINDS: dict[int, Kind] = {1: "put", 2: "delete", 3: "touch", 4: "delete"}
 
 
 class Change(NamedTuple):
@@ -26,9 +26,11 @@ class Change(NamedTuple):
     value: bytes | None
     """``None`` except for a put."""
     version: Version
-    """A touch leaves it unchanged. An expire has the version and the expiry of the value that expired."""
+    """A touch leaves it unchanged. An expiry has the version and the expiry of the value that expired."""
     expires_at: float | None
     """When the key expires, in Unix seconds of cluster time."""
+    expired: bool = False
+    """A delete that the key's TTL has caused."""
 
     @property
     def text(self) -> str | None:
@@ -71,7 +73,6 @@ def watch_request(
     initial: bool = False,
     cursor: str | None = None,
     progress_interval: Seconds = 5.0,
-    expiries: bool = False,
     partial: bool = False,
 ) -> Any:
     """Checks the arguments of the client's ``watch``, and returns a ``WatchRequest``."""
@@ -92,7 +93,7 @@ def watch_request(
         keys=keys,
         prefixes=prefixes if count else [b""],
         initial=to_flag("initial", initial),
-        expiries=to_flag("expiries", expiries),
+        expiries=True,
         partial=to_flag("partial", partial),
         cursor=cursor,
         progress_interval_ms=round(seconds * 1000),
@@ -117,7 +118,14 @@ def read_batch(response: Any) -> WatchBatch:
     if set(map(len, columns)) != {len(expiries_ms or kinds)}:
         raise error("INTERNAL", "The node sent a watch response whose columns differ in length")
     changes = [
-        Change(_KINDS[kind], key, value if kind == 1 else None, Version(int(term), int(index)), read_expiry(expiry_ms))
+        Change(
+            _KINDS[kind],
+            key,
+            value if kind == 1 else None,
+            Version(int(term), int(index)),
+            read_expiry(expiry_ms),
+            kind == 4,
+        )
         for kind, key, value, term, index, expiry_ms in zip(*columns, expiries_ms or repeat(0))
         if kind in _KINDS
     ]

@@ -10,6 +10,7 @@ from typing import NamedTuple
 from ._admission import BYTES_MAX, OPERATIONS_MAX, Admission
 from ._connection import Connection
 from ._dispatcher import Dispatcher
+from ._feed import Feed
 from ._nodes import Nodes
 from ._operations import Call
 from ._polls import Polls
@@ -44,6 +45,8 @@ class Engine:
         self.dispatcher = Dispatcher(Nodes(settings.transport.addresses, cluster_id), admission)
         self.scheduler = Scheduler()
         self.watch_streams = WatchStreams(settings.transport, self.dispatcher, self.scheduler, process)
+        self.starting_watches: set[Feed] = set()
+        """The asyncio watches for whose first response writes wait."""
         self.polls = Polls()
         self._transport = settings.transport
         self._timer: Timer | None = None

@@ -5,9 +5,8 @@ from collections.abc import Sequence
 
 from ._types import InvalidArgumentError as InvalidArgumentError
 from ._types import NoriError as NoriError
-from ._types import Version, quoted
+from ._types import Version
 
-_KEYS_NAMED_MAX = 3
 _FAILED_WRITE = re.compile(r"\((?:write|operation) ([0-9]{1,9})")
 
 
@@ -100,42 +99,28 @@ def error(
     retry_after: float | None = None,
 ) -> NoriError:
     """Creates an error of the class that matches ``code``."""
-    failure = _CLASSES.get(code, NoriError)(code, message, current=current, retry_after=retry_after)
-    failure.key = key
-    return failure
+    return _CLASSES.get(code, NoriError)(code, message, key=key, current=current, retry_after=retry_after)
 
 
 def copy_error(failure: NoriError, prefix: str = "") -> NoriError:
     """Creates an error of the same class. Callers must not share one, because raising it sets its traceback."""
-    return _reworded(failure, prefix + failure.message)
+    message = prefix + failure.message
+    return type(failure)(
+        failure.code, message, key=failure.key, current=failure.current, retry_after=failure.retry_after
+    )
 
 
-def _reworded(failure: NoriError, message: str) -> NoriError:
-    copy = type(failure)(failure.code, message, current=failure.current, retry_after=failure.retry_after)
-    copy.key = failure.key
+def with_key(failure: NoriError, keys: Sequence[bytes]) -> NoriError:
+    """Returns a copy that has the ``key`` of a failed request. ``keys`` starts with those of its writes.
+
+    A node names no key, because its logs must not contain any. It gives the position of the failed write.
+    """
+    copy, failed = copy_error(failure), _FAILED_WRITE.search(failure.message)
+    if failed and int(failed[1]) < len(keys):
+        copy.key = keys[int(failed[1])]
+    elif copy.key is None and len(set(keys)) == 1:
+        copy.key = keys[0]
     return copy
-
-
-def naming_keys(failure: NoriError, keys: Sequence[bytes]) -> NoriError:
-    """Returns a copy whose message is :func:`with_keys`. That of a failed condition or increment also has ``key``."""
-    named = _reworded(failure, with_keys(failure.message, keys))
-    if keys and isinstance(failure, (ConditionError, OutOfRangeError, NotANumberError)):
-        named.key = _failed_keys(failure.message, keys)[0]
-    return named
-
-
-def _failed_keys(message: str, keys: Sequence[bytes]) -> Sequence[bytes]:
-    """A node names no key, because its logs must not contain any. It gives the position of the failed write."""
-    failed = _FAILED_WRITE.search(message)
-    return [keys[int(failed[1])]] if failed and int(failed[1]) < len(keys) else keys
-
-
-def with_keys(message: str, keys: Sequence[bytes]) -> str:
-    """Appends the key of a failed request to its message. ``keys`` starts with those of its writes."""
-    keys = _failed_keys(message, keys)
-    texts = [*dict.fromkeys(map(quoted, keys[:_KEYS_NAMED_MAX])), *(["..."] if len(keys) > _KEYS_NAMED_MAX else [])]
-    label = "Keys" if len(texts) > 1 else "Key"
-    return f"{message.removesuffix('.')}. {label}: {', '.join(texts)}" if texts else message
 
 
 def closed_error() -> NoriError:

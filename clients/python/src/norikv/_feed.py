@@ -50,6 +50,8 @@ class Feed(Task):
     2. Read a response whenever the queue has room, and queue it unless it says nothing new.
     3. If the stream ends or is silent, queue one batch that is not synced, back off, and connect again.
 
+    A watch that nobody reads yet closes its stream after the first response, and resumes at the first read.
+
     Before the first batch, a silent node may be frozen or only busy, and the deadline leaves no time to start over. So
     the first silent stream stays open beside the later ones, and the feed continues with whichever responds first.
 
@@ -66,6 +68,8 @@ class Feed(Task):
         super().__init__(scheduler)
         self.is_closed = False
         """The consumer has closed the watch."""
+        self.is_read = True
+        """False for a watch that starts at its call, until its consumer first asks for a batch."""
         self._streams = streams
         self._request = request
         self._timeout = timeout
@@ -86,6 +90,14 @@ class Feed(Task):
 
     def is_ready(self) -> bool:
         return bool(self._batches) or self.is_ended
+
+    def has_started(self) -> bool:
+        return self._last is not None or self.is_ended
+
+    def note_reader(self) -> None:
+        if not self.is_read:
+            self.is_read = True
+            self.wake()
 
     def check(self) -> None:
         """Raises the error of the watch, once the consumer has taken the batches before it."""
@@ -158,6 +170,11 @@ class Feed(Task):
         while True:
             failure = yield from (self._attempt() if slow is None else self._use(*slow))
             slow = None
+            if failure is None:
+                while not self.is_read:
+                    yield math.inf
+                self._tried = []
+                continue
             if failure.code == "COMPACTED" and self._request.cursor and self._last and self._last.cursor is None:
                 # A node of 0.7.0 refuses a `resume`.
                 self._request.cursor = ""
@@ -179,7 +196,7 @@ class Feed(Task):
             return self._last_failure is not None and self._last_failure.code == failure.code
         return failure.code not in RETRYABLE
 
-    def _attempt(self) -> Generator[float, None, NoriError]:
+    def _attempt(self) -> Generator[float, None, NoriError | None]:
         preparation = self._streams.prepare(self.wake)
         while not preparation.is_done:
             yield math.inf
@@ -194,7 +211,9 @@ class Feed(Task):
         stream = self._streams.open(address, self._request.SerializeToString(), preparation, self.wake)
         return (yield from self._use(stream, address, self._streams.cluster_id))
 
-    def _use(self, stream: WatchStream, address: str, cluster_id: str | None) -> Generator[float, None, NoriError]:
+    def _use(
+        self, stream: WatchStream, address: str, cluster_id: str | None
+    ) -> Generator[float, None, NoriError | None]:
         self._tried = [*(each for each in self._tried if each != address), address]
         try:
             return (yield from self._read(stream, cluster_id))
@@ -208,7 +227,8 @@ class Feed(Task):
         if self._last is None and self._slow is None:
             self._slow = _Slow(stream, self._tried[-1], cluster_id)
 
-    def _read(self, stream: WatchStream, cluster_id: str | None) -> Generator[float, None, NoriError]:
+    def _read(self, stream: WatchStream, cluster_id: str | None) -> Generator[float, None, NoriError | None]:
+        """Returns why the stream was left, or ``None`` if nobody reads the watch yet."""
         # After reading has stalled, gRPC and the node hold responses of unknown age. Their `synced` does not count
         # until reading has continued for a while.
         trusted_at: float | None = None
@@ -242,6 +262,10 @@ class Feed(Task):
                 yield lost_at if trusted_at is None else min(lost_at, trusted_at)
             message = WatchResponse.FromString(response)
             batch, no_quorum = read_batch(message), message.no_quorum
+            if not self.is_read and batch.cursor:
+                # Writes may be acknowledged before the consumer takes this batch.
+                self._accept(batch._replace(synced=False), len(response))
+                return None
             is_synced = batch.synced
             was_synced |= is_synced
             self._accept(batch if trusted_at is None else batch._replace(synced=False), len(response))

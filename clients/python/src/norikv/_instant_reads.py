@@ -13,7 +13,7 @@ from ._requests import Pages
 from ._rows import Scan, ScanPage
 from ._snapshots import SnapshotView, adopt_snapshot, open_snapshot
 from ._transactions import TXN_OPERATIONS_MAX, Txn
-from ._types import Entry, KeyEntry, Seconds, quoted
+from ._types import Entry, KeyEntry, Seconds
 from ._views import ViewTxn, read_in_parts
 
 _RESTARTS_MAX = 8
@@ -102,8 +102,7 @@ class _InstantPages(Pages):
     def _lost(self, failure: NoriError) -> NoriError:
         what = "The read lost its snapshot, also after starting again. Read current data"
         if self._last_key is not None:
-            after = f"The scan lost its snapshot after key {quoted(self._last_key)}"
-            what = f"{after}. Scan again, or read current data from that key on"
+            what = "The scan lost its snapshot. Scan again, or read current data after the error's last_key"
         lost = copy_error(failure, f"{what} with snapshot=False. Cause: ")
         lost.last_key = self._last_key
         return lost

@@ -10,6 +10,7 @@ from typing import Any, NoReturn
 _ENCODER = json.JSONEncoder(allow_nan=False, ensure_ascii=False, separators=(",", ":"))
 _CONVERTED_NAME = re.compile(r'"(?:-?[0-9][0-9.e+-]*|true|false|null)":')
 """A name that may stem from a dict key other than a ``str``, and so may be in its object twice."""
+_SURROGATE_PAIR = re.compile("[\ud800-\udbff][\udc00-\udfff]")
 
 
 def encode(value: object) -> bytes:
@@ -20,6 +21,11 @@ def encode(value: object) -> bytes:
             json.loads(text, object_pairs_hook=_check_names)
     except TypeError, ValueError:
         text = _encode_at(value, "$", set())
+    try:
+        return text.encode()
+    except UnicodeEncodeError:
+        if _SURROGATE_PAIR.search(text):
+            raise ValueError("a string has two surrogates that would be read back as one character") from None
     # A lone surrogate becomes its JSON escape.
     return text.encode(errors="backslashreplace")
 
@@ -45,7 +51,7 @@ def _encode_at(value: object, path: str, parents: set[int]) -> str:
             name = key if isinstance(key, str) else _encode_scalar(key, f"a key of {path}")
             text = _ENCODER.encode(name)
             if text in members:
-                raise ValueError(f"two keys of {path} become {text}; use only str keys, as a read returns them")
+                raise ValueError(f"two keys of {path} become the same name; use only str keys, as a read returns them")
             members[text] = _encode_at(member, f"{path}.{name}" if name.isidentifier() else f"{path}[{text}]", parents)
         encoded = "{" + ",".join(map(":".join, members.items())) + "}"
     else:

@@ -15,7 +15,7 @@ from ._operations import Call, Scope, jittered
 from ._rows import Delete, Put, Row
 from ._scheduler import Steps, Task
 from ._transactions import Claim, Claimed, touching
-from ._types import Bytes, Seconds, Version, quoted
+from ._types import Bytes, Seconds, Version
 
 _TTL_MIN = 1.0
 _VALID_SHARE = 0.9
@@ -82,7 +82,7 @@ class Lease(Task):
         if self.failure is not None:
             raise copy_error(self.failure)
         if not self.is_ready():
-            raise error("DEADLINE_EXCEEDED", f"Timed out waiting for the lock {quoted(self.key)}: {self._obstacle}")
+            raise error("DEADLINE_EXCEEDED", f"Timed out waiting for the lock: {self._obstacle}", key=self.key)
         return self.is_acquired
 
     def abandon(self) -> None:

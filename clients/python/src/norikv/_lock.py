@@ -88,7 +88,7 @@ class _Holder:
                 return
             if not is_quiet:
                 raise
-            _log.warning("NoriKV lock %r may stay blocked until its TTL ends: %s", self.key, failure)
+            _log.warning("A NoriKV lock may stay blocked until its TTL ends: %s", failure)
 
 
 class Lock(_Holder):

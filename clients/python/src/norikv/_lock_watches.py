@@ -35,7 +35,7 @@ class KeyWatch:
 
     def _open(self) -> Feed:
         self.close()
-        request = watch_request(self._key, progress_interval=_PROGRESS_INTERVAL, initial=True, expiries=True)
+        request = watch_request(self._key, progress_interval=_PROGRESS_INTERVAL, initial=True)
         self._feed = Feed(self._engine.scheduler, self._engine.watch_streams, request, self._timeout)
         self._feed.listeners.add(self._wake)
         self._engine.scheduler.add(self._feed)
@@ -53,7 +53,7 @@ class KeyWatch:
                     for batch in iter(feed.take, None):
                         has_key &= not batch.reset
                         for change in batch.changes:
-                            if change.version > token or (change.version == token and change.kind == "expire"):
+                            if change.version > token or (change.version == token and change.expired):
                                 return
                             has_key |= change.version == token
                         if batch.cursor is not None and not has_key:

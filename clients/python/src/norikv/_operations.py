@@ -8,7 +8,7 @@ from typing import Any, NamedTuple
 
 from ._arguments import STALE
 from ._clock import monotonic
-from ._errors import NoriError, error, naming_keys
+from ._errors import NoriError, error, with_key
 from ._rows import Row
 
 _DELAY_MIN = 0.01
@@ -172,13 +172,11 @@ class Operation:
 
     def verdict(self, failure: NoriError) -> NoriError:
         """Returns the error for the caller if the operation ends with ``failure``."""
-        # transact itself names the key of a conflict.
-        if failure.code != "CONFLICT":
-            failure = naming_keys(failure, [key for row in self.rows for key in row.named_keys()])
+        failure = with_key(failure, [key for row in self.rows for key in row.named_keys()])
         if failure.code in DEFINITIVE or not self.may_be_applied():
             return failure
         message = f"The write may or may not have been applied; read the key before you retry. {failure}"
-        return error("OUTCOME_UNKNOWN", message, retry_after=failure.retry_after)
+        return error("OUTCOME_UNKNOWN", message, key=failure.key, retry_after=failure.retry_after)
 
     def backoff(self, failure: NoriError, time_left: float) -> float:
         """Counts a failure, and returns the seconds to wait before a retry."""

@@ -11,7 +11,7 @@ from ._operations import Call, Scope
 from ._plans import Plan
 from ._requests import Pages
 from ._rows import Delete, scan_request
-from ._types import Bytes, Deletion
+from ._types import Bytes, Deletion, ReadOnlyBound
 
 
 def prefix_to_delete(prefix: Bytes, allows_all: bool) -> Any:
@@ -26,6 +26,10 @@ def range_to_delete(prefix: Bytes, start: Bytes | None, start_after: Bytes | Non
     for name, bound in (("prefix", prefix), ("start", start), ("start_after", start_after), ("end", end)):
         if bound in (None, "", b""):
             raise missing(name, bound, "For an open end, omit it")
+        if isinstance(bound, ReadOnlyBound):
+            what = "The range of a key format has a bound that is None, or lacks a prefix and a bound"
+            remedy = "Omit a bound instead of passing None. Give the format a fixed name, or give both bounds"
+            raise error("INVALID_ARGUMENT", f"{what}, so it may have other keys. Nothing was deleted. {remedy}")
     if prefix is OMITTED and (start is start_after is OMITTED or end is OMITTED):
         raise error("INVALID_ARGUMENT", "delete_range needs a prefix or both bounds. For all keys, use delete_prefix")
     return scan_request(prefix, start, start_after, end)

@@ -34,7 +34,6 @@ from ._types import (
     Page,
     Seconds,
     decode_json,
-    quoted,
 )
 
 SCAN_PAGE = 1000
@@ -159,7 +158,11 @@ class Update:
         """Stores the result of the function. Returns ``False`` if the key has changed since ``read``."""
         if value is None:
             advice = "return the new value, norikv.KEEP or norikv.DELETE"
-            raise error("INVALID_ARGUMENT", f"The function passed to update returned None; {advice}. {_NOT_APPLIED}")
+            raise error(
+                "INVALID_ARGUMENT",
+                f"The function passed to update returned None; {advice}. {_NOT_APPLIED}",
+                key=self._key,
+            )
         version = OMITTED if self.entry is None else self.entry.version
         if value is KEEP or (value is DELETE and self.entry is None):
             return True
@@ -190,10 +193,10 @@ class Update:
         was_container = self.entry is not None and self.entry.value.lstrip(b"\xef\xbb\xbf \t\r\n")[:1] in (b"{", b"[")
         if was_container and encoded[:1] not in (b"{", b"["):
             message = (
-                f"The function passed to update_json returned a scalar for the dict or list at {quoted(self._key)}, "
+                f"The function passed to update_json returned a scalar for the dict or list, "
                 f"as pop does. Return the whole value. To change its type, use update. {_NOT_APPLIED}"
             )
-            raise error("INVALID_ARGUMENT", message)
+            raise error("INVALID_ARGUMENT", message, key=self._key)
         return encoded
 
     def _backoff(self) -> float:
@@ -202,10 +205,10 @@ class Update:
         if monotonic() + delay < self._scope.deadline:
             return delay
         message = (
-            f"update could not finish within {self._scope.timeout:g} s: other writes changed key {quoted(self._key)} "
+            f"update could not finish within {self._scope.timeout:g} s: other writes changed the key "
             f"{self._reruns.conflicts} times. {_NOT_APPLIED}"
         )
-        raise error("DEADLINE_EXCEEDED", message)
+        raise error("DEADLINE_EXCEEDED", message, key=self._key)
 
 
 def check_keys(keys: Iterable[Bytes]) -> Iterable[Bytes]:

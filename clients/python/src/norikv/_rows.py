@@ -21,10 +21,10 @@ from ._arguments import (
     to_prefix,
     to_version,
 )
-from ._errors import InvalidArgumentError, NoriError, error, with_keys
+from ._errors import InvalidArgumentError, NoriError, error
 from ._messages import ScanColumns, ScanRequest, ScanResponse
 from ._options import explained
-from ._types import INTEGER_MAX, Bytes, Consistency, Deletion, Entry, KeyEntry, Seconds, Version, VersionLike, quoted
+from ._types import INTEGER_MAX, Bytes, Consistency, Deletion, Entry, KeyEntry, Seconds, TypeBound, Version, VersionLike
 
 
 class Columns:
@@ -62,7 +62,7 @@ class Row(Protocol):
     def add_to(self, columns: Columns) -> None: ...
 
     def named_keys(self) -> list[bytes]:
-        """For the message of its error. The keys of writes are first."""
+        """For the ``key`` of its error. The keys of writes are first."""
 
     def read(self, found: bool, value: bytes, version: Version, expiry_ms: float, /) -> Any:
         """Returns the result for the caller."""
@@ -138,16 +138,19 @@ class Put:
         if_version: VersionLike = OMITTED,
     ) -> None:
         self.key = to_key(key)
-        self.value = to_bytes("value", value)
+        self.value = to_bytes("value", value, self.key)
         if len(self.value) > VALUE_BYTES_MAX:
             message = f"The value has {len(self.value)} bytes; the limit is {VALUE_BYTES_MAX}"
-            raise InvalidArgumentError("INVALID_ARGUMENT", with_keys(message, [self.key]))
+            raise InvalidArgumentError("INVALID_ARGUMENT", message, key=self.key)
         self.ttl_ms = to_ms("ttl", ttl, INTEGER_MAX)
         self.keep_ttl = keep_ttl is not False and to_keep_ttl(keep_ttl, ttl)
         self.if_absent = if_absent is not False and to_condition("if_absent", if_absent)
         self.if_version = to_version(if_version)
         if if_absent and if_version is not OMITTED:
             raise InvalidArgumentError("INVALID_ARGUMENT", "if_absent and if_version are mutually exclusive")
+        if self.keep_ttl and self.if_absent:
+            message = "keep_ttl and if_absent are mutually exclusive, because keep_ttl needs an existing key"
+            raise InvalidArgumentError("INVALID_ARGUMENT", message, key=self.key)
         self.size = len(self.key) + len(self.value)
 
     def add_to(self, columns: Columns) -> None:
@@ -293,11 +296,12 @@ def scan_request(
             raise missing(name, bound, "Add a prefix, or omit it")
     start, start_after, end = (None if bound is OMITTED else bound for bound in (start, start_after, end))
     if start_after is not None:
-        if start is not None:
+        if start is not None and not isinstance(start, TypeBound):
             raise error("INVALID_ARGUMENT", "start and start_after are mutually exclusive")
         request.start, request.start_exclusive = to_bound("start_after", start_after), True
-    if start is not None:
-        request.start = to_bound("start", start)
+        _check_bounds(request)
+    if start is not None and (lowest := to_bound("start", start)) > request.start:
+        request.start, request.start_exclusive = lowest, False
     if end is not None:
         request.end = to_bound("end", end)
     request.consistency, request.max_staleness_ms = to_consistency(consistency, max_staleness)
@@ -310,19 +314,18 @@ def _check_bounds(request: Any) -> None:
     prefix, start, end = request.prefix, request.start, request.end
     low = "start_after" if request.start_exclusive else "start"
     if start and not start.startswith(prefix):
-        raise _lacks_prefix(low, start, prefix)
+        raise _lacks_prefix(low)
     if not request.HasField("end"):
         return
     if not end.startswith(prefix) and end != _successor(prefix):
-        raise _lacks_prefix("end", end, prefix)
+        raise _lacks_prefix("end")
     if start > end:
-        what = f"{low} {quoted(start)} is above end {quoted(end)}, which selects no key"
+        what = f"{low} is above end, which selects no key"
         raise error("INVALID_ARGUMENT", f"{what}. The lower bound is {low}, also with reverse")
 
 
-def _lacks_prefix(name: str, bound: bytes, prefix: bytes) -> NoriError:
-    what = f"{name} {quoted(bound)} lacks the prefix {quoted(prefix)}"
-    return error("INVALID_ARGUMENT", f"{what}. A bound is a whole key: put the prefix before it")
+def _lacks_prefix(name: str) -> NoriError:
+    return error("INVALID_ARGUMENT", f"{name} lacks the prefix. A bound is a whole key: put the prefix before it")
 
 
 def _successor(prefix: bytes) -> bytes:

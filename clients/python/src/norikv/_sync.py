@@ -171,9 +171,9 @@ class Client(Core):
     ) -> Version:
         """Writes a value and returns its version. With ``ttl``, the key expires after that many seconds.
 
-        With ``keep_ttl``, an existing key keeps its expiry. With neither, the key no longer expires.
+        With ``keep_ttl``, the key must exist, and keeps its expiry. With neither, the key no longer expires.
 
-        :raises ConditionError: the key exists (``if_absent``), or its version differs from ``if_version``
+        :raises ConditionError: the key exists (``if_absent``), is absent (``keep_ttl``), or lacks ``if_version``
         :raises OutcomeUnknownError: the write may or may not have been applied
         """
         row = to_row(Put(key, value, ttl=ttl, keep_ttl=keep_ttl, if_absent=if_absent, if_version=if_version))
@@ -314,7 +314,10 @@ class Client(Core):
         end: Bytes | None = OMITTED,
         timeout: Seconds | None = None,
     ) -> int:
-        """Like :meth:`delete_prefix`, for the keys of a :meth:`scan`. It refuses a bound that is ``None`` or empty."""
+        """Like :meth:`delete_prefix`, for the keys of a :meth:`scan`. It refuses a bound that is ``None`` or empty.
+
+        It also refuses a key format's range that has neither a prefix nor both bounds.
+        """
         return self._delete_keys("delete_range", range_to_delete(prefix, start, start_after, end), timeout)
 
     def _delete_keys(self, method: str, request: Any, timeout: Seconds | None) -> int:
@@ -739,7 +742,6 @@ class Client(Core):
         prefix: Bytes = OMITTED,
         prefixes: Iterable[Bytes] = OMITTED,
         initial: bool = False,
-        expiries: bool = False,
         partial: bool = False,
         cursor: str | None = None,
         progress_interval: Seconds = 5.0,
@@ -747,17 +749,17 @@ class Client(Core):
     ) -> Watch:
         """Streams the changes of keys and prefixes, or of all keys if it names none, in whole transactions.
 
-        The watch starts in ``with`` or at its first iteration, and reconnects by itself. It raises
-        :class:`CompactedError` if it cannot continue without a gap.
+        Without ``initial`` and ``cursor``, it starts at this call, so it has every write made after it returns.
+        A key's expiry is a delete with ``expired``. The watch reconnects by itself, and raises :class:`CompactedError`
+        if it cannot continue without a gap.
 
         :param initial: deliver the existing keys first, as puts
-        :param expiries: also deliver a change of kind ``expire`` when a key expires
         :param partial: no Raft group waits for another, so a transaction may arrive in parts
         :param cursor: continue after the batch that had this ``cursor`` or ``resume``
         :param progress_interval: how often an idle stream proves that it is alive
         :param timeout: the deadline of the first batch
         """
-        request = watch_request(key, keys, prefix, prefixes, initial, cursor, progress_interval, expiries, partial)
+        request = watch_request(key, keys, prefix, prefixes, initial, cursor, progress_interval, partial)
         return Watch(self, request, timeout)
 
     @guarded

@@ -23,8 +23,8 @@ from ._requests import KEYS_PAGE, Pages
 from ._reruns import LatestConflict, Reruns
 from ._rows import Scan, ScanPage, read_expiry, read_version
 from ._scheduler import Notifier
-from ._transactions import TXN_OPERATIONS_MAX, Check, Write, check_of, out_of_range
-from ._types import Committed, Entry, KeyEntry, Seconds, Version, Versions, quoted
+from ._transactions import KEEP_TTL_NEEDS_KEY, TXN_OPERATIONS_MAX, Check, Write, check_of, out_of_range
+from ._types import Committed, Entry, KeyEntry, Seconds, Version, Versions
 from ._views import ViewTxn, opened_view, read_in_parts
 from ._write_buffer import UNCOMMITTED, Overlay, WriteBuffer
 
@@ -32,7 +32,6 @@ from ._write_buffer import UNCOMMITTED, Overlay, WriteBuffer
 _IMMEDIATE_RERUNS = 3
 _BACKOFF_MAX_MS = 20
 _OPEN_HOLD_MAX = 10.0
-_KEYS_NAMED_MAX = 5
 _READ_GRACE = 1.0
 """A read in flight has the same deadline as the call, and needs a moment to report why it failed."""
 _NOT_APPLIED = "The transaction was not applied"
@@ -133,7 +132,8 @@ class Transact:
         why = ". ".join(filter(None, (conflict, failure.message if failure else None))) or state
         message = f"The transaction did not commit within {self.scope.timeout:g} s. {why}. {_NOT_APPLIED}"
         kind = type(failure) if isinstance(failure, DeadlineExceededError) else DeadlineExceededError
-        return kind("DEADLINE_EXCEEDED", message, retry_after=failure.retry_after if failure else None)
+        key = cause.key if (cause := self._conflict or failure) else None
+        return kind("DEADLINE_EXCEEDED", message, key=key, retry_after=failure.retry_after if failure else None)
 
     def _explain_timeout(self, raised: Exception, run: Run) -> None:
         """Adds the conflicts and the outcome to the timeout of a request."""
@@ -188,8 +188,8 @@ class Run(Notifier):
         self._fetching = threading.Lock()
         self._wanted: dict[bytes, None] = {}
         self._reads: dict[bytes, Entry | None] = {}
-        self._ranges: list[tuple[Any, str, bytes]] = []
-        """What each page has covered, and the description and hint of its scan."""
+        self._ranges: list[tuple[Any, bytes | None, bytes]] = []
+        """What each page has covered, and the only key and the hint of its scan."""
 
     def end(self) -> None:
         """From now on, a write of another thread is refused. It cannot slip in behind the commit."""
@@ -272,16 +272,16 @@ class Run(Notifier):
         return _RunPages(self, request, limit, self._scope)
 
     def page(self, request: Any) -> Plan[ScanPage]:
-        subject, hint = _describe_range(request), request.prefix or request.start
+        key, hint = _key_of(request), request.prefix or request.start
         # A get of the key tells the node that a range of one key needs only one leader.
         opening = ([request.start], b"") if request.start and request.start == request.end else ([], hint)
-        with self._reading(), self._requesting(hint, subject):
+        with self._reading(), self._requesting(hint, key):
             yield from self._fetch(lambda: bool(self._view), opening)
             request.view, request.consistency = self._view, self._level or LINEARIZABLE
             page: ScanPage = yield from send(Scan(request), self._scope)
             if page.covered is None:
                 raise error("INTERNAL", "A node did not report the range of a page")
-            self._ranges.append((page.covered, subject, hint))
+            self._ranges.append((page.covered, key, hint))
             return page
 
     def settle(self) -> Plan[None]:
@@ -327,20 +327,21 @@ class Run(Notifier):
         current, outcome = read_version(failure.current) if failure.HasField("current") else None, _NOT_APPLIED
         if failure.reason == failure.REASON_CHANGED:
             why = "The range or a leader has changed, or the run exceeded its limit of 10 s"
-            _, subject, self.contended = self._ranges[failure.index]
-            return error("CONFLICT", f"Conflict on {subject}: {why}")
+            _, key, self.contended = self._ranges[failure.index]
+            return error("CONFLICT", f"Conflict on {'a key' if key else 'a scanned range'}: {why}", key=key)
         failed = (checks if failure.reason == failure.REASON_CHECK else writes)[failure.index].key
-        key = quoted(failed)
         if failure.reason == failure.REASON_CHECK and failure.index < read_count:
             self.contended = checks[failure.index].key
-            return error("CONFLICT", f"Conflict on key {key}")
+            return error("CONFLICT", "Conflict on a key", key=failed)
         if failure.reason == failure.REASON_CHECK and failure.index < read_count + len(self.writes.checks):
             code = "ALREADY_EXISTS" if checks[failure.index].absent else "VERSION_MISMATCH"
-            return error(code, f"The check of key {key} does not hold. {outcome}", key=failed, current=current)
+            return error(code, f"The check of a key does not hold. {outcome}", key=failed, current=current)
         if failure.reason == failure.REASON_BOUNDS:
-            message = f"The increment of key {key} would leave its bounds. {outcome}"
+            message = f"An increment would leave its bounds. {outcome}"
             return out_of_range(message, failed, current, read_expiry(failure.expires_at_ms))
-        return error("VERSION_MISMATCH", f"The touched key {key} does not exist. {outcome}", key=failed)
+        return error(
+            "VERSION_MISMATCH", f"The key does not exist. A touch or {KEEP_TTL_NEEDS_KEY}. {outcome}", key=failed
+        )
 
     def _fetch(self, is_done: Callable[[], bool], opening: tuple[list[bytes], bytes] = ([], b"")) -> Plan[None]:
         """Opens the view and gets the wanted keys, unless another caller makes ``is_done`` true first."""
@@ -353,7 +354,7 @@ class Run(Notifier):
             try:
                 keys = [key for key in self._wanted.copy() if key not in self._reads]
                 if keys:
-                    with self._requesting(keys[0], _describe_keys(keys)):
+                    with self._requesting(keys[0], keys[0] if len(keys) == 1 else None):
                         self._reads.update(zip(keys, (yield from read_in_parts(keys, self._read))))
                     for key in keys:
                         del self._wanted[key]
@@ -391,15 +392,16 @@ class Run(Notifier):
             self.notify()
 
     @contextmanager
-    def _requesting(self, hint: bytes, subject: str) -> Iterator[None]:
+    def _requesting(self, hint: bytes, key: bytes | None) -> Iterator[None]:
         """Makes the first error of a request the failure of the run."""
         self.check_failure()
         try:
             yield
         except NoriError as failure:
-            prefix = f"Conflict on {subject}: " if isinstance(failure, ConflictError) else ""
+            prefix = "Conflict in a read: " if isinstance(failure, ConflictError) else ""
             if self.failure is None:
                 self.failure, self.contended = copy_error(failure, prefix), hint
+                self.failure.key = key
             raise copy_error(self.failure) from None
 
     def check_failure(self) -> None:
@@ -445,13 +447,6 @@ def is_unseen(future: object) -> bool:
     return getattr(future, "_log_traceback", True)
 
 
-def _describe_keys(keys: list[bytes]) -> str:
-    named = " or ".join(map(quoted, keys[:_KEYS_NAMED_MAX]))
-    return f"key {named} or another" if len(keys) > _KEYS_NAMED_MAX else f"key {named}"
-
-
-def _describe_range(request: Any) -> str:
-    if request.end_inclusive:
-        return f"key {quoted(request.end)}"
-    parts = (("with prefix", request.prefix), ("from", request.start), ("to", request.end))
-    return "all keys" + "".join(f" {name} {quoted(bound)}" for name, bound in parts if bound)
+def _key_of(request: Any) -> bytes | None:
+    """The key of a get with ``with_expiry``. Any other scan concerns a range."""
+    return request.end if request.end_inclusive else None

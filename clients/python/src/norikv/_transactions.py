@@ -5,13 +5,14 @@ from typing import Any, Literal, NamedTuple, cast
 
 from ._arguments import BATCH_BYTES_MAX, OMITTED, to_condition, to_int64, to_key, to_list, to_ms, to_version
 from ._clock import wall_time
-from ._errors import NoriError, error, with_keys
+from ._errors import NoriError, error
 from ._messages import TxnRequest, TxnResponse
 from ._options import explained
 from ._rows import Columns, Delete, Put, read_entry, read_expiry, read_version
-from ._types import INTEGER_MAX, Bytes, CounterEntry, Entry, Seconds, Version, VersionLike, quoted
+from ._types import INTEGER_MAX, Bytes, CounterEntry, Entry, Seconds, Version, VersionLike
 
 TXN_OPERATIONS_MAX = 1000
+KEEP_TTL_NEEDS_KEY = "keep_ttl needs an existing key; create it with a ttl"
 
 Reason = Literal["check", "bounds", "absent"]
 _REASONS: dict[int, Reason] = {1: "check", 2: "bounds", 3: "absent"}
@@ -146,9 +147,7 @@ class Txn:
         if len(self.written) < len(writes):
             keys = [write.key for write in writes]
             twice = next(key for key in keys if keys.count(key) > 1)
-            raise error(
-                "INVALID_ARGUMENT", f"The transaction writes the key {quoted(twice)} twice; combine these writes"
-            )
+            raise error("INVALID_ARGUMENT", "The transaction writes a key twice; combine these writes", key=twice)
         self.writes = bool(writes)
         self.key = next(iter(self._checked or self.read_keys or self.written), b"")
         """The first key. Empty if the transaction is, which then needs no request."""
@@ -245,8 +244,7 @@ def incremented(result: TxnResult, increment: Increment, with_expiry: bool) -> i
         bounds = (("min", increment.min), ("max", increment.max))
         given = ", ".join(f"{name}={bound}" for name, bound in bounds if bound is not None)
         message = f"Adding {increment.by} would put the counter outside its bounds ({given}). Nothing was written"
-        key = increment.key
-        raise out_of_range(with_keys(message, [key]), key, result.failed.current, result.failed.expires_at)
+        raise out_of_range(message, increment.key, result.failed.current, result.failed.expires_at)
     version, _, value, expires_at = result.writes[0]
     return CounterEntry(value or 0, version, expires_at) if with_expiry else value or 0
 
@@ -262,6 +260,6 @@ def touched(result: TxnResult) -> bool:
     if result.failed is not None and result.failed.reason == "check":
         current = result.failed.current
         state = "does not exist" if current is None else f"has version {current}"
-        message = with_keys(f"The key {state}. Its expiry was not changed", [result.failed.key])
+        message = f"The key {state}. Its expiry was not changed"
         raise error("VERSION_MISMATCH", message, key=result.failed.key, current=current)
     return result.ok

@@ -22,7 +22,10 @@ class TxWrites[Result]:
 
     @explained
     def put(self, key: Bytes, value: Bytes, *, ttl: Seconds | None = None, keep_ttl: bool = False) -> Result:
-        """Writes a value at the commit. Later gets return it, with ``None`` as its version."""
+        """Writes a value at the commit. Later gets return it, with ``None`` as its version.
+
+        With ``keep_ttl``, ``transact`` raises ``ConditionError`` if the key does not exist.
+        """
         try:
             return self._write(Put(key, value, ttl=ttl, keep_ttl=keep_ttl))
         except TypeError as raised:

@@ -7,13 +7,13 @@ import enum
 import re
 from collections.abc import Iterator, Mapping, Sequence
 from datetime import timedelta
+from json import JSONDecodeError
 from typing import Any, Literal, NamedTuple, cast
 
 from ._json import decode
 
 INTEGER_MAX = 2**53 - 1
 
-_KEY_TEXT_MAX = 100
 _TERM, _INDEX = "(?P<term>[0-9]{1,32})", "(?P<index>[0-9]{1,32})"
 _VERSION_FORMS = (
     rf"{_TERM}\.{_INDEX}",
@@ -38,6 +38,18 @@ CurrentConsistency = Literal["lease", "linearizable"]
 """The consistency level of a transaction, an update or a snapshot, which is never stale."""
 
 
+class TypeBound(str):
+    """A bound of a key format's range that stems from the type of a part, not from the caller."""
+
+    __slots__ = ()
+
+
+class ReadOnlyBound(TypeBound):
+    """One that ``delete_range`` refuses, because the range may have keys that the caller did not mean."""
+
+    __slots__ = ()
+
+
 class Version(NamedTuple):
     """The version of a key. Pass it unchanged as ``if_version``. A later write to the key has a greater version."""
 
@@ -60,7 +72,7 @@ class Version(NamedTuple):
         for form in _VERSION_FORMS:
             if match := re.fullmatch(form, bare):
                 return checked_version(int(match["term"]), int(match["index"]))
-        raise InvalidArgumentError("INVALID_ARGUMENT", f"{text[:80]!r} is not a version; expected a form such as 3.14")
+        raise InvalidArgumentError("INVALID_ARGUMENT", "The text is not a version; expected a form such as 3.14")
 
 
 def checked_version(term: int, index: int) -> Version:
@@ -74,29 +86,23 @@ VersionLike = Version | str | list[int] | Mapping[str, int | str]
 """A version as any SDK, route or command serializes it, before or after that JSON is parsed."""
 
 
-def quoted(key: bytes) -> str:
-    """Quotes, escapes and shortens a key for a message."""
-    try:
-        text = repr(key.decode())
-    except UnicodeDecodeError:
-        text = repr(key)
-    return text if len(text) <= _KEY_TEXT_MAX else f"{text[:_KEY_TEXT_MAX]}..."
-
-
 def decode_text(key: bytes, content: bytes) -> str:
     try:
         return content.decode()
-    except UnicodeDecodeError as failure:
-        failure.reason += f" at key {quoted(key)}"
-        raise
+    except UnicodeDecodeError as cause:
+        # Unlike the cause, it holds none of the content.
+        failure: Any = UnicodeDecodeError(cause.encoding, b"", cause.start, cause.end, cause.reason)
+    failure.key = key
+    raise failure
 
 
 def decode_json(key: bytes, value: bytes) -> Any:
     try:
         return decode(value)
     except (ValueError, RecursionError) as cause:
-        message = f"The value is not valid JSON at key {quoted(key)} ({cause}); read it as bytes"
-        raise InvalidArgumentError("INVALID_ARGUMENT", message) from cause
+        # The cause holds the value, so only its position is passed on.
+        where = f" at character {cause.pos}" if isinstance(cause, JSONDecodeError) else ""
+    raise InvalidArgumentError("INVALID_ARGUMENT", f"The value is not valid JSON{where}; read it as bytes", key=key)
 
 
 class _EntryFields(NamedTuple):
@@ -221,8 +227,8 @@ class NoriError(Exception):
     code: str
     """A stable error code such as ``VERSION_MISMATCH``, the same in all SDKs."""
     message: str
-    key: bytes | None = None
-    """The key of a failed condition or increment."""
+    key: bytes | None
+    """The key that the error concerns, if there is exactly one. No message quotes a key or value."""
     current: Version | None
     """The key's current version if a condition failed. ``None`` if the key does not exist."""
     retry_after: float | None
@@ -237,11 +243,18 @@ class NoriError(Exception):
     """For ``delete_prefix``: how many keys it had deleted. With ``OUTCOME_UNKNOWN``, this is a lower bound."""
 
     def __init__(
-        self, code: str, message: str, *, current: Version | None = None, retry_after: float | None = None
+        self,
+        code: str,
+        message: str,
+        *,
+        key: bytes | None = None,
+        current: Version | None = None,
+        retry_after: float | None = None,
     ) -> None:
         super().__init__(code, message)
         self.code = code
         self.message = message
+        self.key = key
         self.current = current
         self.retry_after = retry_after
         self.results = ()

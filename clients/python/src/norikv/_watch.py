@@ -5,7 +5,9 @@ import sys
 from typing import Any
 
 from ._changes import WatchBatch
+from ._clock import monotonic
 from ._core import Core
+from ._engine import Engine
 from ._errors import error
 from ._feed import Feed
 from ._options import explained
@@ -23,6 +25,14 @@ class _Consumer:
         self._client = client
         self._engine = engine = client._ready_engine()
         self._feed = Feed(engine.scheduler, engine.watch_streams, request, client._scope(timeout).timeout)
+        if not (request.initial or request.cursor):
+            self._feed.is_read = False
+            client._start(self._feed)
+            self._order_writes_after(self._feed)
+
+    def _order_writes_after(self, feed: Feed) -> None:
+        """Makes the writes that follow the call of ``watch`` come after the feed's first response."""
+        raise NotImplementedError
 
     def __del__(self, is_finalizing: Any = sys.is_finalizing) -> None:
         if not is_finalizing():
@@ -38,12 +48,20 @@ class _Consumer:
             message = "The watch belongs to the parent process. Open another one here, with the last cursor"
             raise error("CLIENT_CLOSED", message)
         if not self._feed.is_ended:
+            self._feed.note_reader()
             self._client._start(self._feed)
         return self._feed
 
 
 class Watch(_Consumer):
     """An iterator over the batches of a watch. Entering ``with`` waits until the watch has started."""
+
+    def _order_writes_after(self, feed: Feed) -> None:
+        try:
+            wait(feed, feed.is_ready)
+        except BaseException:
+            self._close()
+            raise
 
     def __iter__(self) -> Watch:
         return self
@@ -89,6 +107,19 @@ class AsyncWatch(_Consumer):
     Cancelling a task that waits for a batch loses none, and leaves the watch open.
     """
 
+    def _order_writes_after(self, feed: Feed) -> None:
+        starting = self._engine.starting_watches
+
+        def forget() -> None:
+            starting.discard(feed)
+            feed.listeners.discard(forget)
+
+        starting.add(feed)
+        # A feed first notifies when it has a batch or has ended.
+        feed.listeners.add(forget)
+        if feed.has_started():
+            forget()
+
     def __aiter__(self) -> AsyncWatch:
         return self
 
@@ -125,3 +156,12 @@ class AsyncWatch(_Consumer):
 
     async def __aexit__(self, *_: object) -> None:
         self._close()
+
+
+async def until_watches_start(engine: Engine, deadline: float) -> None:
+    """Holds back a write for half of its time at most. A watch that has not started by then would miss it, so fails."""
+    patience = (monotonic() + deadline) / 2
+    for feed in engine.starting_watches.copy():
+        if not await wait_async(feed, feed.has_started, patience):
+            message = "The watch had not started when a later write of its client could wait no longer. Watch again"
+            feed.end(error("DEADLINE_EXCEEDED", message))

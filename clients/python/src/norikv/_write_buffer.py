@@ -7,8 +7,8 @@ from typing import Any, cast
 from ._clock import wall_time
 from ._errors import NoriError, error
 from ._rows import Delete, Put, ScanPage
-from ._transactions import Check, Increment, Touch, Write
-from ._types import Entry, KeyEntry, Version, quoted
+from ._transactions import KEEP_TTL_NEEDS_KEY, Check, Increment, Touch, Write
+from ._types import Entry, KeyEntry, Version
 
 UNCOMMITTED = Version(0, 0)
 """The version of a buffered put in a scan. No stored entry has it."""
@@ -27,10 +27,10 @@ class WriteBuffer:
         self.checks: list[Check] = []
         """The function's conditions on the stored state."""
         self.rejection: NoriError | None = None
-        """The first check or increment that has failed against the function's own writes."""
+        """The first check or write that has failed against the function's own writes."""
         self._writes: dict[bytes, Write] = {}
         self.touched: list[bytes] = []
-        """The keys whose touch another write has replaced. They must still exist at the commit."""
+        """The keys whose touch or put with ``keep_ttl`` another write has replaced. They must exist at the commit."""
 
     def all(self) -> list[Write]:
         return list(self._writes.copy().values())
@@ -42,7 +42,7 @@ class WriteBuffer:
         if follows_own_write:
             if self.rejection is None and not (check.absent if isinstance(write, Delete) else check.present):
                 kind = type(write).__name__.lower()
-                message = f"The check of key {quoted(key)} does not hold after the transaction's own {kind}"
+                message = f"The check of a key does not hold after the transaction's own {kind}"
                 self.rejection = error("ALREADY_EXISTS" if check.absent else "VERSION_MISMATCH", message, key=key)
             return
         # The call reports the first condition that fails.
@@ -53,16 +53,20 @@ class WriteBuffer:
         earlier = self._writes.get(write.key)
         if (merged := write if earlier is None else self._merge(copy.copy(earlier), write)) is None:
             first, second = type(earlier).__name__.lower(), type(write).__name__.lower()
-            what = f"The {second} of key {quoted(write.key)} cannot follow its {first} in one transaction"
+            what = f"The {second} of a key cannot follow its {first} in one transaction"
             why = ", because no 64-bit value is within the bounds of both" if first == second else ""
-            raise error("INVALID_ARGUMENT", f"{what}{why}. Read first, and then put the result")
-        if isinstance(earlier, Touch) and not isinstance(merged, Touch):
+            raise error("INVALID_ARGUMENT", f"{what}{why}. Read first, and then put the result", key=write.key)
+        if _needs_key(earlier) and not _needs_key(merged):
             self.touched.append(write.key)
         self._writes[write.key] = merged
         if not isinstance(write, Touch) and write.key in self._is_written_since_check:
             self._is_written_since_check[write.key] = True
 
     def _merge(self, first: Write, second: Write) -> Write | None:
+        if isinstance(first, Delete) and isinstance(second, Put) and second.keep_ttl:
+            message = f"The transaction has deleted the key, and {KEEP_TTL_NEEDS_KEY}"
+            self.rejection = self.rejection or error("VERSION_MISMATCH", message, key=first.key)
+            return first
         if not (isinstance(second, Increment) and isinstance(first, (Put, Delete))):
             return _merge(first, second)
         try:
@@ -145,20 +149,23 @@ def is_covered(covered: Any, key: bytes) -> bool:
     return key >= covered["start"] and (not covered["end"] or key < covered["end"])
 
 
+def _needs_key(write: Write | None) -> bool:
+    return isinstance(write, Touch) or (isinstance(write, Put) and write.keep_ttl)
+
+
 def _incremented(key: bytes) -> NoriError:
-    message = f"The transaction has incremented key {quoted(key)}. Read first, and then increment"
-    return error("INVALID_ARGUMENT", message)
+    return error("INVALID_ARGUMENT", "The transaction has incremented the key. Read first, and then increment", key=key)
 
 
 def _add_to(stored: bytes | None, increment: Increment, low: int | None, high: int | None) -> bytes:
     """Returns the value after an increment, as a node computes it."""
-    text, key = b"0" if stored is None else stored, quoted(increment.key)
+    text = b"0" if stored is None else stored
     if not _COUNTER.fullmatch(text) or not -(2**63) <= int(text) < 2**63:
-        raise error("NOT_A_NUMBER", f"The incremented key {key} does not hold a 64-bit integer", key=increment.key)
+        raise error("NOT_A_NUMBER", "The incremented key does not hold a 64-bit integer", key=increment.key)
     value = int(text) + increment.by
     if (-(2**63) if low is None else low) <= value <= (2**63 - 1 if high is None else high):
         return b"%d" % value
-    raise error("OUT_OF_RANGE", f"The increment of key {key} would leave its bounds", key=increment.key)
+    raise error("OUT_OF_RANGE", "The increment would leave its bounds", key=increment.key)
 
 
 def _merge(first: Write, second: Write) -> Write | None:
@@ -173,9 +180,9 @@ def _merge(first: Write, second: Write) -> Write | None:
         first.ttl_ms, first.keep_ttl = second.ttl_ms, False
         return first
     if isinstance(second, Put) and second.keep_ttl:
-        if isinstance(first, Increment):
+        if not isinstance(first, (Put, Touch)):
             return None
-        second.ttl_ms = 0 if isinstance(first, Delete) else first.ttl_ms
+        second.ttl_ms = first.ttl_ms
         second.keep_ttl = isinstance(first, Put) and first.keep_ttl
     return second
 

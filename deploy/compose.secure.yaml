@@ -4,6 +4,7 @@
 #   for id in db1 db2 db3; do norikv cert node $id; done
 #   sudo chown -R 1000 certs/db1 certs/db2 certs/db3    # unless you are user 1000
 #   docker compose --file deploy/compose.yaml --file deploy/compose.secure.yaml up --detach --build
+#   norikv init --certs-dir certs --token-file certs/root.token    # only the first time
 #   norikv status --certs-dir certs --token-file certs/root.token
 services:
   db1:

@@ -2,7 +2,10 @@
 #
 #   npm run pack
 #   docker compose --file deploy/compose.yaml up --detach --build
+#   docker compose --file deploy/compose.yaml exec db1 norikv init    # only the first time
 #   docker compose --file deploy/compose.yaml exec db1 norikv put user:42 alice
+#
+# No service runs `norikv init`, because it would create an empty cluster whenever the volumes are missing.
 #
 # Containers in this file reach the nodes at db1:7447, db2:7457 and db3:7467. Programs on the host can use the same
 # addresses after you add "127.0.0.1 db1 db2 db3" to /etc/hosts.

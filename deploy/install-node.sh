@@ -194,16 +194,7 @@ check_program() {
   [ -z "$problem" ] || refuse "Node $id could not start: $(echo "$problem" | sed "s#$scratch/##g; s#$folder/##g")"
 }
 
-# Only an empty node reads the setting bootstrap, so a change of it alone needs no restart.
-list_change() {
-  if cmp -s "$1" "$2"; then return; fi
-  if [ "$1" = norikv.yaml ] && [ "$state" = serving ] &&
-    [ "$(grep -v '^bootstrap:' "$1")" = "$(grep -sv '^bootstrap:' "$2")" ]; then
-    echo "Would change bootstrap in $2"
-  else
-    echo "Would change $2"
-  fi
-}
+list_change() { cmp -s "$1" "$2" || echo "Would change $2"; }
 
 mount_unit=$units/norikv-backup.service.d/mount.conf
 check_machine
@@ -286,7 +277,7 @@ fi
 ## Start
 
 [ "$(property SubState)" != auto-restart ] || systemctl stop norikv
-# The nodes of a new cluster wait for each other.
+# The nodes of a new cluster wait for each other, and for `norikv init`.
 systemctl enable --now --no-block norikv
 if [ "$state" = stopped ]; then
   for _ in 1 2 3 4 5 6; do
@@ -323,4 +314,5 @@ if [ -e norikv-backup.env ]; then
   fi
   if is_continuous; then start_continuous_backup; else systemctl enable --now norikv-backup.timer; fi
 fi
+[ -e "$data/NORIKV" ] || echo "Node $id has no data yet. A new cluster needs \`norikv init\` once, which norikv deploy runs."
 echo "OK node $id is installed. If it was running, new settings and encryption keys apply at its next restart."

@@ -41,6 +41,7 @@ installed_version() (
 survey() {
   echo "version=$(installed_version 2> /dev/null || true)"
   echo "archive=$(cat $last/archive 2> /dev/null || true)"
+  echo "installed=$(cat $last/node-id 2> /dev/null || true)"
   echo "service=$(service_state)"
   echo "cluster=$(cluster_of "$1" || true)"
   echo "files=$(node_files "$1" ! -name 'LOCK*' -print -quit)"

@@ -25,7 +25,7 @@ const readyLineOf = ({ child, name, over, lastWords }) =>
     void over.then(() => reject(new Error(`${name} exited before it was ready: ${lastWords()}`)));
   });
 
-const startNode = (at, gossip, { dir, root, execArgv, flags, env, proxy, certificates }) => {
+const startNode = (at, gossip, rpc, { dir, root, execArgv, flags, env, proxy, certificates }) => {
   const norikv = join(root, 'packages/norikv-server/bin/norikv.js');
   const name = `n${at + 1}`;
   const any = '127.0.0.1:0';
@@ -46,7 +46,7 @@ const startNode = (at, gossip, { dir, root, execArgv, flags, env, proxy, certifi
     '--data-dir',
     join(dir, name),
     '--rpc-addr',
-    any,
+    rpc ?? any,
     '--http-addr',
     any,
     '--log-level',
@@ -59,6 +59,17 @@ const startNode = (at, gossip, { dir, root, execArgv, flags, env, proxy, certifi
   if (options.length === 0) return startProcess(name, norikv, args, { env: { ...process.env, ...env } });
   return startProcess(name, process.execPath, [...YOUNG_GENERATION, ...options, norikv, ...args], {
     env: { ...process.env, ...MEMORY, ...env },
+  });
+};
+
+/** Creates the cluster. Releases up to 0.8.0 do that by themselves, and respond with 404. */
+const init = async (rpc, servers, certificates) => {
+  const { ca, rootToken } = certificates ?? {};
+  const url = `${certificates ? 'https' : 'http'}://${rpc}/norikv.v1.Admin/Init`;
+  const headers = { 'content-type': 'application/json', ...(rootToken && { authorization: `Bearer ${rootToken}` }) };
+  await until('the cluster exists', servers, async () => {
+    const { status } = await requestText(url, { method: 'POST', ca, headers }, '{}');
+    return [200, 404, 409].includes(status);
   });
 };
 
@@ -212,10 +223,15 @@ export const openNori = async ({
   settles = true,
   certificates,
 }) => {
-  const gossip = (await freePorts(nodes)).map((port) => `127.0.0.1:${port}`);
-  const start = (at) => startNode(at, gossip, { dir, root, execArgv, flags, env, proxy: proxies[at], certificates });
-  for (let at = 0; at < nodes; at++) servers.push(start(at));
-  const cluster = new NoriCluster(servers, await Promise.all(servers.map(readyLineOf)), start, certificates);
+  const [firstRpc, ...gossip] = (await freePorts(nodes + 1)).map((port) => `127.0.0.1:${port}`);
+  const start = (at, rpc) =>
+    startNode(at, gossip, rpc, { dir, root, execArgv, flags, env, proxy: proxies[at], certificates });
+  for (let at = 0; at < nodes; at++) servers.push(start(at, at === 0 ? firstRpc : undefined));
+  const [ready] = await Promise.all([
+    Promise.all(servers.map(readyLineOf)),
+    nodes > 1 && init(firstRpc, servers, certificates),
+  ]);
+  const cluster = new NoriCluster(servers, ready, start, certificates);
   cluster.workers = workers;
   if (settles) await cluster.settle(workers);
   cluster.clientEnv = certificates && addNoriUser(cluster.endpoints, certificates);

@@ -2980,6 +2980,95 @@ func (x *GetTopologyResponse) GetLeaderObstacle() string {
 	return ""
 }
 
+type InitRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// How long to wait for all initial members, at most an hour. 0 stands for 30 s.
+	WaitMs        uint32 `protobuf:"varint,1,opt,name=wait_ms,json=waitMs,proto3" json:"wait_ms,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *InitRequest) Reset() {
+	*x = InitRequest{}
+	mi := &file_norikv_v1_admin_proto_msgTypes[39]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *InitRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*InitRequest) ProtoMessage() {}
+
+func (x *InitRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_norikv_v1_admin_proto_msgTypes[39]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use InitRequest.ProtoReflect.Descriptor instead.
+func (*InitRequest) Descriptor() ([]byte, []int) {
+	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{39}
+}
+
+func (x *InitRequest) GetWaitMs() uint32 {
+	if x != nil {
+		return x.WaitMs
+	}
+	return 0
+}
+
+type InitResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	ClusterId     []byte                 `protobuf:"bytes,1,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *InitResponse) Reset() {
+	*x = InitResponse{}
+	mi := &file_norikv_v1_admin_proto_msgTypes[40]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *InitResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*InitResponse) ProtoMessage() {}
+
+func (x *InitResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_norikv_v1_admin_proto_msgTypes[40]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use InitResponse.ProtoReflect.Descriptor instead.
+func (*InitResponse) Descriptor() ([]byte, []int) {
+	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{40}
+}
+
+func (x *InitResponse) GetClusterId() []byte {
+	if x != nil {
+		return x.ClusterId
+	}
+	return nil
+}
+
 var File_norikv_v1_admin_proto protoreflect.FileDescriptor
 
 const file_norikv_v1_admin_proto_rawDesc = "" +
@@ -3195,7 +3284,12 @@ const file_norikv_v1_admin_proto_rawDesc = "" +
 	"\x0fleader_obstacle\x18\t \x01(\tR\x0eleaderObstacle\x1aE\n" +
 	"\x17GroupsByLeaderZoneEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01*\x80\x01\n" +
+	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01\"&\n" +
+	"\vInitRequest\x12\x17\n" +
+	"\await_ms\x18\x01 \x01(\rR\x06waitMs\"-\n" +
+	"\fInitResponse\x12\x1d\n" +
+	"\n" +
+	"cluster_id\x18\x01 \x01(\fR\tclusterId*\x80\x01\n" +
 	"\fGroupVerdict\x12\x1d\n" +
 	"\x19GROUP_VERDICT_UNSPECIFIED\x10\x00\x12\x17\n" +
 	"\x13GROUP_VERDICT_EQUAL\x10\x01\x12\x1a\n" +
@@ -3221,9 +3315,10 @@ const file_norikv_v1_admin_proto_rawDesc = "" +
 	"\x16SPLIT_PHASE_RESTARTING\x10\x04\x12\x14\n" +
 	"\x10SPLIT_PHASE_DONE\x10\x05\x12\x19\n" +
 	"\x15SPLIT_PHASE_CANCELLED\x10\x06\x12\x16\n" +
-	"\x12SPLIT_PHASE_FAILED\x10\a2\xc9\x05\n" +
+	"\x12SPLIT_PHASE_FAILED\x10\a2\x82\x06\n" +
 	"\x05Admin\x12=\n" +
-	"\x06Status\x12\x18.norikv.v1.StatusRequest\x1a\x19.norikv.v1.StatusResponse\x12:\n" +
+	"\x06Status\x12\x18.norikv.v1.StatusRequest\x1a\x19.norikv.v1.StatusResponse\x127\n" +
+	"\x04Init\x12\x16.norikv.v1.InitRequest\x1a\x17.norikv.v1.InitResponse\x12:\n" +
 	"\x05Flush\x12\x17.norikv.v1.FlushRequest\x1a\x18.norikv.v1.FlushResponse\x12O\n" +
 	"\fDecommission\x12\x1e.norikv.v1.DecommissionRequest\x1a\x1f.norikv.v1.DecommissionResponse\x12<\n" +
 	"\x05Check\x12\x17.norikv.v1.CheckRequest\x1a\x18.norikv.v1.CheckResponse0\x01\x12B\n" +
@@ -3248,7 +3343,7 @@ func file_norikv_v1_admin_proto_rawDescGZIP() []byte {
 }
 
 var file_norikv_v1_admin_proto_enumTypes = make([]protoimpl.EnumInfo, 4)
-var file_norikv_v1_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 40)
+var file_norikv_v1_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 42)
 var file_norikv_v1_admin_proto_goTypes = []any{
 	(GroupVerdict)(0),              // 0: norikv.v1.GroupVerdict
 	(ReplicaVerdict)(0),            // 1: norikv.v1.ReplicaVerdict
@@ -3293,7 +3388,9 @@ var file_norikv_v1_admin_proto_goTypes = []any{
 	(*SetLeaderZonesResponse)(nil), // 40: norikv.v1.SetLeaderZonesResponse
 	(*GetTopologyRequest)(nil),     // 41: norikv.v1.GetTopologyRequest
 	(*GetTopologyResponse)(nil),    // 42: norikv.v1.GetTopologyResponse
-	nil,                            // 43: norikv.v1.GetTopologyResponse.GroupsByLeaderZoneEntry
+	(*InitRequest)(nil),            // 43: norikv.v1.InitRequest
+	(*InitResponse)(nil),           // 44: norikv.v1.InitResponse
+	nil,                            // 45: norikv.v1.GetTopologyResponse.GroupsByLeaderZoneEntry
 }
 var file_norikv_v1_admin_proto_depIdxs = []int32{
 	15, // 0: norikv.v1.StatusResponse.storage:type_name -> norikv.v1.StorageStatus
@@ -3321,29 +3418,31 @@ var file_norikv_v1_admin_proto_depIdxs = []int32{
 	36, // 22: norikv.v1.SplitResponse.split:type_name -> norikv.v1.SplitStatus
 	36, // 23: norikv.v1.GetSplitResponse.split:type_name -> norikv.v1.SplitStatus
 	3,  // 24: norikv.v1.SplitStatus.phase:type_name -> norikv.v1.SplitPhase
-	43, // 25: norikv.v1.GetTopologyResponse.groups_by_leader_zone:type_name -> norikv.v1.GetTopologyResponse.GroupsByLeaderZoneEntry
+	45, // 25: norikv.v1.GetTopologyResponse.groups_by_leader_zone:type_name -> norikv.v1.GetTopologyResponse.GroupsByLeaderZoneEntry
 	4,  // 26: norikv.v1.Admin.Status:input_type -> norikv.v1.StatusRequest
-	17, // 27: norikv.v1.Admin.Flush:input_type -> norikv.v1.FlushRequest
-	19, // 28: norikv.v1.Admin.Decommission:input_type -> norikv.v1.DecommissionRequest
-	21, // 29: norikv.v1.Admin.Check:input_type -> norikv.v1.CheckRequest
-	27, // 30: norikv.v1.Admin.Compact:input_type -> norikv.v1.CompactRequest
-	32, // 31: norikv.v1.Admin.Split:input_type -> norikv.v1.SplitRequest
-	34, // 32: norikv.v1.Admin.GetSplit:input_type -> norikv.v1.GetSplitRequest
-	37, // 33: norikv.v1.Admin.SetReplicas:input_type -> norikv.v1.SetReplicasRequest
-	39, // 34: norikv.v1.Admin.SetLeaderZones:input_type -> norikv.v1.SetLeaderZonesRequest
-	41, // 35: norikv.v1.Admin.GetTopology:input_type -> norikv.v1.GetTopologyRequest
-	5,  // 36: norikv.v1.Admin.Status:output_type -> norikv.v1.StatusResponse
-	18, // 37: norikv.v1.Admin.Flush:output_type -> norikv.v1.FlushResponse
-	20, // 38: norikv.v1.Admin.Decommission:output_type -> norikv.v1.DecommissionResponse
-	22, // 39: norikv.v1.Admin.Check:output_type -> norikv.v1.CheckResponse
-	28, // 40: norikv.v1.Admin.Compact:output_type -> norikv.v1.CompactResponse
-	33, // 41: norikv.v1.Admin.Split:output_type -> norikv.v1.SplitResponse
-	35, // 42: norikv.v1.Admin.GetSplit:output_type -> norikv.v1.GetSplitResponse
-	38, // 43: norikv.v1.Admin.SetReplicas:output_type -> norikv.v1.SetReplicasResponse
-	40, // 44: norikv.v1.Admin.SetLeaderZones:output_type -> norikv.v1.SetLeaderZonesResponse
-	42, // 45: norikv.v1.Admin.GetTopology:output_type -> norikv.v1.GetTopologyResponse
-	36, // [36:46] is the sub-list for method output_type
-	26, // [26:36] is the sub-list for method input_type
+	43, // 27: norikv.v1.Admin.Init:input_type -> norikv.v1.InitRequest
+	17, // 28: norikv.v1.Admin.Flush:input_type -> norikv.v1.FlushRequest
+	19, // 29: norikv.v1.Admin.Decommission:input_type -> norikv.v1.DecommissionRequest
+	21, // 30: norikv.v1.Admin.Check:input_type -> norikv.v1.CheckRequest
+	27, // 31: norikv.v1.Admin.Compact:input_type -> norikv.v1.CompactRequest
+	32, // 32: norikv.v1.Admin.Split:input_type -> norikv.v1.SplitRequest
+	34, // 33: norikv.v1.Admin.GetSplit:input_type -> norikv.v1.GetSplitRequest
+	37, // 34: norikv.v1.Admin.SetReplicas:input_type -> norikv.v1.SetReplicasRequest
+	39, // 35: norikv.v1.Admin.SetLeaderZones:input_type -> norikv.v1.SetLeaderZonesRequest
+	41, // 36: norikv.v1.Admin.GetTopology:input_type -> norikv.v1.GetTopologyRequest
+	5,  // 37: norikv.v1.Admin.Status:output_type -> norikv.v1.StatusResponse
+	44, // 38: norikv.v1.Admin.Init:output_type -> norikv.v1.InitResponse
+	18, // 39: norikv.v1.Admin.Flush:output_type -> norikv.v1.FlushResponse
+	20, // 40: norikv.v1.Admin.Decommission:output_type -> norikv.v1.DecommissionResponse
+	22, // 41: norikv.v1.Admin.Check:output_type -> norikv.v1.CheckResponse
+	28, // 42: norikv.v1.Admin.Compact:output_type -> norikv.v1.CompactResponse
+	33, // 43: norikv.v1.Admin.Split:output_type -> norikv.v1.SplitResponse
+	35, // 44: norikv.v1.Admin.GetSplit:output_type -> norikv.v1.GetSplitResponse
+	38, // 45: norikv.v1.Admin.SetReplicas:output_type -> norikv.v1.SetReplicasResponse
+	40, // 46: norikv.v1.Admin.SetLeaderZones:output_type -> norikv.v1.SetLeaderZonesResponse
+	42, // 47: norikv.v1.Admin.GetTopology:output_type -> norikv.v1.GetTopologyResponse
+	37, // [37:48] is the sub-list for method output_type
+	26, // [26:37] is the sub-list for method input_type
 	26, // [26:26] is the sub-list for extension type_name
 	26, // [26:26] is the sub-list for extension extendee
 	0,  // [0:26] is the sub-list for field type_name
@@ -3373,7 +3472,7 @@ func file_norikv_v1_admin_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_norikv_v1_admin_proto_rawDesc), len(file_norikv_v1_admin_proto_rawDesc)),
 			NumEnums:      4,
-			NumMessages:   40,
+			NumMessages:   42,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -1,5 +1,5 @@
-// norikv cluster: runs a local cluster for development, with one process per node. The nodes bootstrap on the first run
-// and reuse their data afterwards.
+// norikv cluster: runs a local cluster for development, with one process per node. The first run creates the cluster,
+// and later ones reuse its data.
 //
 //   starting ──all ready──▶ serving ──Ctrl-C──▶ stopping ──▶ exit 0
 //                              │
@@ -23,6 +23,7 @@ import { nonEmptyVariable } from '../config/variables.js';
 import { autoWorkers, memoryForWorkers, PORTS_PER_WORKER } from '../config/workers.js';
 import { MEMBERS_MAX } from '../domain/cluster/hosts.js';
 import { parseInteger, parsePath } from './arguments.js';
+import { createIfNew, prepareStart } from './cluster-init.js';
 import { CommandFailure, usageFailure } from './failure.js';
 import { addDataKeyOptions } from './node-options.js';
 import { quoted, surviveBrokenPipe, writeError, writeOut } from './output.js';
@@ -161,11 +162,14 @@ const runCluster = async (layout: Layout): Promise<void> => {
   const ids = Array.from({ length: nodes }, (_, at) => idOf(at));
   const security = certsDir === undefined ? undefined : await import('./cluster-security.js');
   await security?.prepareCertificates(certsDir!, ids);
+  const start = await prepareStart(layout.dataDir, ids, basePort);
   const stop = new StopSignal();
+  const stopped = new AbortController();
   const members = Array.from({ length: nodes }, (_, i) => startMember(i, layout));
   let isStopping = false;
   const stopAll = async (): Promise<void> => {
     isStopping = true;
+    stopped.abort();
     for (const { process: child } of members) requestStop(child);
     await Promise.all(members.map(({ ended }) => ended));
   };
@@ -180,8 +184,10 @@ const runCluster = async (layout: Layout): Promise<void> => {
       return line;
     }),
   );
+  const endpoint = `127.0.0.1:${basePort}`;
+  const created = createIfNew({ start, dataDir: layout.dataDir, ids, endpoint, certsDir, ready }, stopped.signal);
   try {
-    const lines = await Promise.race([ready, stop.received]);
+    const lines = await Promise.race([Promise.all([ready, created]).then(([each]) => each), stop.received]);
     if (typeof lines !== 'string') {
       await writeOut(lines.map((line) => `${line ?? ''}\n`).join(''));
       const endpoints = members.map((_, i) => `127.0.0.1:${basePort + i * PORT_STEP}`).join(',');

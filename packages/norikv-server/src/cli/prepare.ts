@@ -3,7 +3,6 @@ import { isIP } from 'node:net';
 import { resolve } from 'node:path';
 import { Command } from 'commander';
 import { shown, trimmed } from '../config/text.js';
-import { parseChoice } from './arguments.js';
 import { parseHosts, parseNodeId } from './cert.js';
 import { usageFailure } from './failure.js';
 import { formatTable, writeError, writeJson, writeOut } from './output.js';
@@ -11,7 +10,6 @@ import type { NodeName } from './prepare/node-folders.js';
 import { outputFormatOf } from './session.js';
 
 interface PrepareFlags {
-  readonly bootstrap?: string;
   readonly backupTo?: string;
   readonly continuous?: boolean;
   readonly allowOlder?: true;
@@ -22,7 +20,6 @@ export const prepareCommand = (): Command =>
   new Command('prepare')
     .description("Create a cluster's secrets in this directory, and a folder to install for each node")
     .argument('[node...]', 'HOST, or ID=HOST; the default ID is the first part of the name (default: the same nodes)')
-    .option('--bootstrap <MODE>', 'set it to allow or never for all nodes; use never once the cluster exists')
     .option('--backup-to <DEST>', 'add nightly backups to this directory or s3://BUCKET/PREFIX; needs backup.token')
     .option('--continuous', 'take those backups every 10 s instead of nightly')
     .option('--no-continuous', 'return to nightly backups')
@@ -37,7 +34,6 @@ export const prepareCommand = (): Command =>
       }
       const request = {
         nodes: parseNodes(given),
-        bootstrap: flags.bootstrap === undefined ? undefined : parseChoice('--bootstrap', flags.bootstrap, MODES),
         backupTo: flags.backupTo === undefined ? undefined : parseDestination(flags.backupTo),
         isContinuous: flags.continuous,
         allowsOlder: flags.allowOlder === true,
@@ -46,14 +42,13 @@ export const prepareCommand = (): Command =>
       const { created, notes: remarks, nodes } = await prepareFolders(request);
       for (const remark of remarks) writeError(remark);
       if (output === 'json') return writeJson({ created, nodes });
-      const rows = nodes.map(({ nodeId, dir, endpoint, bootstrap, backups, continuous }) => [
+      const rows = nodes.map(({ nodeId, dir, endpoint, backups, continuous }) => [
         nodeId,
         dir,
         endpoint,
-        bootstrap,
         `${backups ?? '-'}${continuous ? ' (continuous)' : ''}`,
       ]);
-      const table = formatTable([['NODE', 'FOLDER', 'ENDPOINT', 'BOOTSTRAP', 'BACKUPS'], ...rows]);
+      const table = formatTable([['NODE', 'FOLDER', 'ENDPOINT', 'BACKUPS'], ...rows]);
       const notes = [
         created.length === 0
           ? 'All secrets were kept.'
@@ -62,8 +57,6 @@ export const prepareCommand = (): Command =>
       ];
       await writeOut(output === 'table' ? table : `${table}${notes.join('\n')}\n`);
     });
-
-const MODES = ['allow', 'never'] as const;
 
 export const parseNodes = (given: readonly string[]): NodeName[] => {
   const words = given.flatMap((list) => trimmed(list).split(/[\s,]+/)).filter((word) => word !== '');

@@ -18,6 +18,7 @@ import { usageFailure } from './failure.js';
 import { withoutConnection } from './flag-rules.js';
 import { historyCommand, undoCommand } from './history.js';
 import { importCommand } from './import.js';
+import { initCommand } from './init.js';
 import { keyCommand } from './key.js';
 import { keyCommands } from './key-commands.js';
 import { lockCommand } from './lock.js';
@@ -39,7 +40,7 @@ import { watchCommand } from './watch.js';
 
 /** The headings of the help, as in docs/cli.md. */
 const HELP_GROUPS = {
-  'Run nodes': 'start cluster config',
+  'Run nodes': 'start init cluster config',
   'Read and write': 'put get delete scan increment touch txn watch lock export import',
   'Back up and restore': 'backup verify restore recover reinstate prepare-copy',
   'Handle incidents': 'history undo usage',
@@ -58,7 +59,9 @@ const inHelpGroup = (command: Command): Command => {
 export const buildProgram = (): Command =>
   rootCommand(
     [
-      ...[startCommand(), clusterCommand()].map(withoutConnection),
+      withoutConnection(startCommand()),
+      initCommand(),
+      withoutConnection(clusterCommand()),
       ...keyCommands(),
       txnCommand(),
       watchCommand(),

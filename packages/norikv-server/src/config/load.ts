@@ -301,14 +301,12 @@ const checkAddresses = (config: NodeConfig): void => {
 const repeated = (list: readonly string[]): string | undefined => list.find((item, at) => list.indexOf(item) < at);
 
 const checkJoin = (config: NodeConfig): void => {
-  const { nodeId, join, expect, initialMembers = [], bootstrap, gossipAddr, gossipAdvertise } = config;
+  const { nodeId, join, expect, initialMembers = [] } = config;
   const problems: string[] = [];
   for (const [key, twice] of Object.entries({ join: repeated(join), 'initial-members': repeated(initialMembers) })) {
     if (twice !== undefined) problems.push(`${key}: ${twice} is listed twice`);
   }
   const [key, count] = initialMembers.length > 0 ? ['initial-members', initialMembers.length] : ['expect', expect];
-  // A node that is not listed joins an existing cluster, so `expect` does not apply to it.
-  const isNamed = join.includes(gossipAdvertise || formatAddress(gossipAddr)) && bootstrap !== 'never';
   const hasName = join.some((address) => !isIpAddress(parseAddress(address)!.host));
   if (initialMembers.length > 0 && expect > 1 && expect !== count) {
     problems.push(`expect: ${expect} differs from the number of IDs in --initial-members, which is ${count}`);
@@ -318,7 +316,7 @@ const checkJoin = (config: NodeConfig): void => {
     } else if (initialMembers.some((id) => id !== nodeId)) {
       problems.push(`initial-members: it does not list ${nodeId}, and --join names no cluster to join`);
     }
-  } else if (count > join.length ? !hasName : key === 'expect' && count < join.length && (isNamed || count > 1)) {
+  } else if (count > join.length ? !hasName : key === 'expect' && count < join.length && count > 1) {
     problems.push(`${key}: ${count} differs from the number of addresses in --join, which is ${join.length}`);
   }
   if (problems.length > 0) throw new ConfigError('INVALID_CONFIG', problems);

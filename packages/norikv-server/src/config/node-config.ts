@@ -67,8 +67,6 @@ export interface NodeConfig {
   readonly expect: number;
   /** The ids of the only nodes that may bootstrap; they replace `expect`. Default, or empty: those of `join`. */
   readonly initialMembers?: readonly string[];
-  /** Whether a blank node may create a cluster. Default: `allow`. */
-  readonly bootstrap?: 'allow' | 'never';
   /** The directory with the node's certificates and keys. Default, or empty: none. */
   readonly certsDir?: string;
   /** Default: `require` with `certsDir`, otherwise `off`. */

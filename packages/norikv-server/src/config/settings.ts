@@ -205,15 +205,7 @@ export const SETTINGS: readonly Setting[] = [
     kind: { type: 'node-ids' },
     default: [],
     placeholder: 'ID,...',
-    description: 'IDs of the only nodes that may bootstrap the cluster; replaces --expect',
-  },
-  {
-    key: 'bootstrap',
-    field: 'bootstrap',
-    kind: { type: 'choice', choices: ['allow', 'never'], switched: ['never', 'allow'] },
-    default: 'allow',
-    placeholder: 'MODE',
-    description: 'Whether a node with an empty data directory may create a cluster; with never, it can only join one',
+    description: 'IDs of the nodes from which norikv init creates the cluster; replaces --expect',
   },
   {
     key: 'zone',

@@ -197,7 +197,7 @@ export const workerConfig = (config: NodeConfig, placement: WorkerPlacement): No
   };
   if (number === 0) return own;
   // Through its main worker, a further one can join no other cluster than its node's.
-  const joining = { join: [mainGossipAddress], expect: 1, initialMembers: [], bootstrap: 'never' } as const;
+  const joining = { join: [mainGossipAddress], expect: 1, initialMembers: [] } as const;
   const peerAdvertise = atPort(config.peerAdvertise, advertisedPort(config, addresses.peerAddr));
   const gossipAdvertise = isTranslated ? atPort(mainGossipAddress, advertisedPort(config, addresses.gossipAddr)) : '';
   return { ...own, ...joining, peerAdvertise, gossipAdvertise };

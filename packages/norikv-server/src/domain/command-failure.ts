@@ -2,7 +2,7 @@
  * Exit codes of the norikv command. `needsHelp`: an operator must act before the node is restarted. `denied`: a node
  * refused the command for its token, or for want of TLS. `diverged` and `incomplete` are verdicts of `check`, and the
  * latter also of `compact` and `export`. `rejected`: a condition of a write or the range of a counter does not
- * hold. `compacted`: a watch cannot resume, or a snapshot has ended. The rest belong to `lock`, which shares the last
+ * hold, or `init` finds a cluster. `compacted`: a watch cannot resume, or a snapshot has ended. The rest belong to `lock`, which shares the last
  * two with shells.
  */
 export const EXIT = {

@@ -224,10 +224,16 @@ export interface KvNode extends KvOperations {
   watch(query: WatchQuery): ChangeFeed;
   status(): NodeStatus;
   cluster(): ClusterSnapshot;
-  /** Set while the node refuses clients because its cluster is replaced. A change counts as one of the map. */
+  /** Set while the node has found no cluster, or its cluster is replaced. A change counts as one of the map. */
   readonly refusal?: NodeError | undefined;
   /** Calls `listener` after each change of the cluster map. Returns the function that unsubscribes. */
   onClusterChange(listener: () => void): () => void;
+  /**
+   * Creates the cluster together with the other initial members, and resolves with its ID. The request ends with the
+   * call: after `waitMs`, or with the signal.
+   * @throws NodeError `ALREADY_EXISTS`, `DEADLINE_EXCEEDED`
+   */
+  init(waitMs: number, signal: AbortSignal): Promise<string>;
   /** Writes all memtables to tables. */
   flush(): Promise<void>;
   /**

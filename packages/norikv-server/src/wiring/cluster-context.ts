@@ -10,6 +10,7 @@ import type { WriteFence } from '../core/backup/write-fence.js';
 import type { BootstrapResult } from '../core/cluster/cluster-bootstrap.js';
 import type { ClusterDirectory } from '../core/cluster/cluster-directory.js';
 import type { IdentityGuard } from '../core/cluster/identity-guard.js';
+import type { InitRequests } from '../core/cluster/init-requests.js';
 import type { QuorumSignal } from '../core/cluster/quorum-signal.js';
 import type { Replacement } from '../core/cluster/replacement.js';
 import type { MetaGroup } from '../core/meta/meta-group.js';
@@ -41,6 +42,7 @@ export interface ClusterOptions extends MemoryLimited {
   /** The process starts again after a split, so its log is certainly the one that it has just closed. */
   readonly isRestart: boolean;
   readonly quorum: QuorumSignal;
+  readonly init: InitRequests;
   /** Called for each new control connection to a peer. */
   readonly onPeerConnected: () => void;
 }

@@ -83,6 +83,7 @@ export const checkDescriptorSize = (descriptor: NodeDescriptor, { peerAddr, peer
     stores,
     clusterId: '0'.repeat(32),
     members: '0'.repeat(MEMBERS_KEY_MAX),
+    isInitRequested: descriptor.phase === 'blank',
   });
   if (fullest.length > DESCRIPTOR_BYTES_MAX) throw namesTooLong();
 };

@@ -14,6 +14,7 @@ import type { NodeConfig } from '../config/node-config.js';
 import { ActivitySampler } from '../core/activity/activity-sampler.js';
 import { Admission } from '../core/admission/admission.js';
 import { BackupService } from '../core/backup/backup-service.js';
+import { InitRequests } from '../core/cluster/init-requests.js';
 import { QuorumSignal } from '../core/cluster/quorum-signal.js';
 import { RateShares } from '../core/cluster/rate-shares.js';
 import { RequestForwarder } from '../core/forwarding/request-forwarder.js';
@@ -126,7 +127,8 @@ export const createContext = (host: NodeHost, config: NodeConfig, dependencies: 
   const telemetry = new Telemetry(dependencies.telemetry ?? {}, { nodeId, version, registry, clock, logger });
   const shardOf = (key: Uint8Array): number | undefined => parts.router?.shardOf(key);
   const slow = new SlowOperations({ slowMs: config.slowOperationMs ?? 0, clock, meter, logger, shardOf });
-  const service = new KvService({ clock, status: () => health.status(), cluster: () => health.clusterMap() });
+  const init = new InitRequests(clock);
+  const service = new KvService({ clock, init, status: () => health.status(), cluster: () => health.clusterMap() });
   const workers: NodeContext['workers'] = () => host.link?.workers();
   const memory = host.memory && shareOfWorker(host.memory(), config.workers);
   const sizeBytes = memory ? sizeForLimits(memory, config.memoryBudgetBytes) : Number.POSITIVE_INFINITY;
@@ -148,6 +150,7 @@ export const createContext = (host: NodeHost, config: NodeConfig, dependencies: 
     slow,
     sampler: new ActivitySampler(clock, random),
     service,
+    init,
     parts,
     subsystems: new Subsystems(),
     forwarder: new RequestForwarder(service, clock, meter, memoryLimits),

@@ -10,6 +10,7 @@ import {
 import { machineMemory } from '../config/machine-memory.js';
 import type { ProcessMemory } from '../config/memory-budget.js';
 import type { NodeConfig } from '../config/node-config.js';
+import { INIT_ADVICE, type InitRequests, NO_CLUSTER } from '../core/cluster/init-requests.js';
 import { ClusterWatcher } from '../core/monitoring/cluster-watcher.js';
 import { NOT_ENCRYPTED } from '../core/monitoring/encryption-monitor.js';
 import { healthGauges } from '../core/monitoring/health-gauges.js';
@@ -75,6 +76,7 @@ export interface NodeHealthDependencies {
   readonly logger: Logger;
   readonly monitor: NodeMonitor;
   readonly service: KvService;
+  readonly init: InitRequests;
   readonly parts: CoreParts;
   readonly subsystems: Subsystems;
   readonly restartCheck: RestartCheck | undefined;
@@ -235,12 +237,13 @@ export class NodeHealth {
   status(): NodeStatus {
     const { clock, config, monitor, version } = this.#deps;
     const { cluster, opened, router } = this.#deps.parts;
+    const joinProblems = this.join.problems;
     return {
       nodeId: config.nodeId,
       version,
       uptimeMs: Math.floor(clock.monotonic() - this.#startedMs),
       ...this.readiness(),
-      problems: this.join.problem === undefined ? monitor.problems(this.clusterMap().nodes) : [this.join.problem],
+      problems: joinProblems.length === 0 ? monitor.problems(this.clusterMap().nodes) : joinProblems,
       votingShards: opened && cluster && shardBounds(cluster.groupOfShard, (group) => opened.log.health.votesIn(group)),
       unlinkedMembers: cluster?.links?.unlinked,
       clusterId: hexToBytes(cluster?.clusterId ?? ''),
@@ -273,7 +276,7 @@ export class NodeHealth {
   }
 
   clusterMap(): ClusterSnapshot {
-    return this.#deps.parts.cluster?.clusterMap() ?? NO_CLUSTER;
+    return this.#deps.parts.cluster?.clusterMap() ?? EMPTY_MAP;
   }
 
   #refusal(): string | undefined {
@@ -294,6 +297,7 @@ export class NodeHealth {
     const { cluster, opened } = this.#deps.parts;
     const { progress } = this.replay;
     if (progress !== undefined) return progress;
+    if (this.#deps.init.wait !== undefined) return `${NO_CLUSTER}. ${INIT_ADVICE}`;
     if (opened === undefined || cluster === undefined) {
       return 'The node is starting and does not belong to a cluster yet';
     }
@@ -318,7 +322,7 @@ const NO_STORAGE: NodeStatus['storage'] = {
   blockCacheBytes: 0,
 };
 
-const NO_CLUSTER: ClusterSnapshot = {
+const EMPTY_MAP: ClusterSnapshot = {
   clusterId: new Uint8Array(0),
   epoch: 0,
   revision: 0,

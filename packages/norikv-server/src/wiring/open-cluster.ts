@@ -13,6 +13,7 @@ import { Replacement } from '../core/cluster/replacement.js';
 import { MetaGroup } from '../core/meta/meta-group.js';
 import { BASE_LEVEL } from '../domain/cluster/features.js';
 import { SHARD_COUNT } from '../domain/cluster/groups.js';
+import { isMainWorker } from '../domain/cluster/hosts.js';
 import { nextStart } from '../domain/cluster/incarnation.js';
 import { StartupError } from '../domain/startup-error.js';
 import { ClusterRuntime } from './cluster.js';
@@ -21,7 +22,7 @@ import { advertisedAddresses, checkDescriptorSize, initialDescriptor, wantedGrou
 import { openGossip } from './peer-links.js';
 import { requestJoin } from './request-join.js';
 
-/** Determines the node's cluster. For a bootstrap it waits for the other initial members. @throws StartupError */
+/** Determines the node's cluster. For a bootstrap it waits for the others and `norikv init`. @throws StartupError */
 export const openCluster = async (options: ClusterOptions): Promise<ClusterRuntime> => {
   const { clock, config, dataDir, logger } = options;
   // A blank directory gets its store only once the node has a cluster.
@@ -35,6 +36,9 @@ export const openCluster = async (options: ClusterOptions): Promise<ClusterRunti
   const isAlone = !hasPeers && options.host.link === undefined;
   const descriptor = { ...initialDescriptor(options), awaitsQuorum: meta?.state.awaitsQuorum ?? false };
   if (!isAlone) checkDescriptorSize(descriptor, config);
+  if (isBlank && config.join.length > 0 && isMainWorker(config.nodeId)) {
+    options.init.waitFor('no other node in --join has responded yet');
+  }
   const gossip = isAlone ? undefined : await openGossip(options, descriptor, guard, others);
   const { membership, isAtPeerHost = false } = gossip ?? {};
   if (membership !== undefined) guard.listensAt(membership.address);
@@ -69,7 +73,7 @@ export const openCluster = async (options: ClusterOptions): Promise<ClusterRunti
       isSettledMember: others.length > 0 && !isMoved,
       expect: config.expect,
       initialMembers: config.initialMembers ?? [],
-      mayBootstrap: config.bootstrap !== 'never',
+      init: options.init,
       groups: groups === SHARD_COUNT ? undefined : groups,
       takesDefaultGroup,
       isGroupsDefault: config.hasDefaultGroups ?? false,

@@ -185,7 +185,7 @@ test('a member starts with the printed command, and a lost backup is explained b
       .action(() => {})
       .parse(command.split(' ').slice(2), { from: 'user' })
       .opts();
-    expect((await loadNodeConfig(flags)).config).toMatchObject({ nodeId: 'n1', bootstrap: 'never' });
+    expect((await loadNodeConfig(flags)).config).toMatchObject({ nodeId: 'n1' });
 
     await norikv(['backup', 'prune', backups, '--keep-days', '0']);
     const stderr = expect.stringMatching(/BACKUP_NOT_FOUND: The plan is for backup b1 of cluster .* write a new plan/);

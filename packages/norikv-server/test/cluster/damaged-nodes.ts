@@ -14,6 +14,7 @@ import { type RunningNode, startNodeOn } from '../../src/node.js';
 import type { StartedParts } from '../../src/wiring/services.js';
 import { systemHost } from '../../src/wiring/system-host.js';
 import { recordedLog } from '../adapters/support/certs-dir.js';
+import { withInit } from './init-request.js';
 
 export const WAIT = { timeoutMs: 45_000, intervalMs: 20 };
 
@@ -121,7 +122,7 @@ export class DamagedCluster {
       };
       this.nodes.push(new DamagedNode(`n${at + 1}`, join(this.dir, `n${at + 1}`), flags));
     }
-    await Promise.all(this.nodes.map((node) => node.start()));
+    await withInit(address(0, 0), Promise.all(this.nodes.map((node) => node.start())));
     this.client = await NoriClient.connect({ endpoints: this.endpoints, timeoutMs: 45_000 });
   }
 

@@ -10,6 +10,7 @@ export interface Credentials {
 
 export interface FetchOptions {
   readonly method?: string;
+  readonly headers?: Readonly<Record<string, string>>;
   readonly body?: string;
   readonly signal?: AbortSignal;
 }
@@ -17,7 +18,11 @@ export interface FetchOptions {
 /** Like `fetch`, it reports a network error as the `cause` of its own. */
 export const httpsFetch = async (url: string, { body, ...options }: FetchOptions, { tls, token }: Credentials) => {
   try {
-    const sent = request(url, { ...options, ...tls, headers: { authorization: `Bearer ${token}` } });
+    const sent = request(url, {
+      ...options,
+      ...tls,
+      headers: { ...options.headers, authorization: `Bearer ${token}` },
+    });
     const [response] = await once(sent.on('error', () => {}).end(body), 'response');
     return new Response(await buffer(response), { status: response.statusCode, headers: response.headers });
   } catch (cause) {

@@ -82,7 +82,11 @@ const createSite = async (ipVersion, roundTripMs, placement) => {
   };
   const expectCounters = async (endpoint, value) =>
     expect(await ask('incrementTwice', endpoint)).toEqual({ count: 100, values: [value] });
-  return { network, machines, cert, clientIn, expectHealthy, expectCounters };
+  const init = async (endpoint) => {
+    const command = [process.execPath, ENTRY, 'init', '--endpoints', endpoint, '--wait-s', '120'];
+    expect((await once(network.outside.spawn(command, { env, stdio: ['ignore', 'ignore', 2] }), 'exit'))[0]).toBe(0);
+  };
+  return { network, machines, cert, init, clientIn, expectHealthy, expectCounters };
 };
 
 /** Runs the manual's nginx configuration at {@link PROXY_HOST}. Returns a function that reads its error log. */
@@ -133,7 +137,9 @@ describe.skipIf(lacking(canRun, remedy))('behind NAT', { timeout: 240_000 }, () 
     await expectLogged(second, 'not in --join: db3 at 172.17.0.2:7449');
     await mistaken.stop();
 
-    await expectStarted(first, second, db3.start(join, '--gossip-advertise', 'db3.test:7449'));
+    const third = db3.start(join, '--gossip-advertise', 'db3.test:7449');
+    await site.init('db1.test:7447');
+    await expectStarted(first, second, third);
     await expectCounters('db1.test:7447', 2);
     await expectHealthy(...http);
 
@@ -156,13 +162,15 @@ describe.skipIf(lacking(canRun, remedy))('behind NAT', { timeout: 240_000 }, () 
   });
 
   test('nodes join a single one, with IPv6 and gathered leaders', async () => {
-    const { machines, expectHealthy, expectCounters } = await createSite(6, 20, 'gather');
+    const { machines, init, expectHealthy, expectCounters } = await createSite(6, 20, 'gather');
     const [db1, db2, db3] = machines;
     db1.publish(ALL_PORTS);
     db2.publish(ALL_PORTS, SHIFT);
     db3.publish(ALL_PORTS.filter((port) => port !== PORTS.gossip && port !== PORTS.peer));
     const join = ['--join', `${db1.host}:7449`];
-    await expectStarted(db1.start(join, '--gossip-advertise', `${db1.host}:7449`, '--workers', '2'));
+    const first = db1.start(join, '--gossip-advertise', `${db1.host}:7449`, '--workers', '2');
+    await init(`${db1.host}:7447`);
+    await expectStarted(first);
     await expectCounters(`${db1.host}:7447`, 2);
 
     const second = db2.start(join, advertiseExceptGossip(db2.host, SHIFT));

@@ -23,6 +23,7 @@ import { directoryWith, nodeFiles, ROOT_TOKEN, recordedLog } from '../adapters/s
 import { RecordingStore } from '../backup/repository/archive.js';
 import { norikv } from '../cli/norikv.js';
 import { idOf, KEY_A, KEY_B } from '../encryption-keys.js';
+import { withInit } from './init-request.js';
 
 const TIMEOUT_MS = 120_000;
 const KEYS = Array.from({ length: 100 }, (_, i) => `shop:${i}`);
@@ -52,7 +53,7 @@ const planNodes = async (count: number, flagsOf: (id: string) => Record<string, 
     for (const id of stopped) running.delete(id);
   };
   onTestFinished(() => stop(...running.keys()), TIMEOUT_MS);
-  await Promise.all(ids.map((id) => start(id)));
+  await withInit(address('db1', 0), Promise.all(ids.map((id) => start(id))));
   const http = (id: string): string => running.get(id)!.httpAddress;
   return { dir, endpoints: ids.map((id) => address(id, 0)), http, lines, start, stop };
 };

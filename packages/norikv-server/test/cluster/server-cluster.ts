@@ -10,6 +10,7 @@ import { afterAll, onTestFinished } from 'vitest';
 import { type Exit, type FaultCommand, LaunchError, NodeProcess, type Variables } from '../node-process.js';
 import { dialledBy } from './handshake.js';
 import { type Credentials, type FetchOptions, httpsFetch } from './https-fetch.js';
+import { withInit } from './init-request.js';
 
 const { redirect } = createRequire(import.meta.url)('./child/routes.cjs');
 
@@ -57,6 +58,8 @@ export interface StartOptions {
   readonly join?: readonly number[];
   /** Default: `nodes` for an initial member with the default `join`, and otherwise no `--expect`. */
   readonly expect?: number;
+  /** Whether to send `norikv init`. Default: if `join` lists the node, and `expect` is given or no node has served. */
+  readonly init?: boolean;
   /** In place of the cluster's. Requires `plain`. */
   readonly workers?: number;
   readonly args?: readonly string[];
@@ -154,6 +157,7 @@ export class ServerCluster {
   readonly #jumpedClocks = new Set<number>();
   #endRedirect: (() => void) | undefined;
   #credentials: Credentials | undefined;
+  #hasServed = false;
   #closed = false;
   #closing: Promise<void> | undefined;
   #rejectBroken!: (error: Error) => void;
@@ -351,6 +355,13 @@ export class ServerCluster {
     this.#processes.add(node);
     this.starts[number] = (this.starts[number] ?? 0) + 1;
     if (options.join !== undefined) this.joined.add(number);
+    void node.ready.then(() => {
+      this.#hasServed = true;
+    });
+    const isListed = (options.join ?? this.numbers).includes(number);
+    if (options.init ?? (isListed && (options.expect !== undefined || !this.#hasServed))) {
+      void withInit(`${HOST}:${this.#ports[number]!.rpc}`, Promise.race([node.ready, node.exited]), this.#credentials);
+    }
     const blocked = this.#blocked.get(number);
     if (blocked !== undefined) void node.inject({ block: [...blocked] });
     const exited = (who: string, details: string): void => {

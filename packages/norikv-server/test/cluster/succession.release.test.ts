@@ -15,6 +15,7 @@ import { silentLogger } from '../../src/ports/logger.js';
 import { directoryWith, leafFiles, nodeFiles, ROOT_TOKEN } from '../adapters/support/certs-dir.js';
 import { launch, norikv } from '../cli/norikv.js';
 import { KEY_A } from '../encryption-keys.js';
+import { withInit } from './init-request.js';
 
 const POLL = { timeout: 120_000, interval: 500 };
 
@@ -33,7 +34,8 @@ const setUp = async () => {
       'certs-dir': directoryWith({ ...files, ...(await leafFiles(ca, { nodeId })), ...more }),
     };
     const { config } = await loadConfig({ flags, env: {}, readText: async () => '' });
-    const node = await startNode(config, { logger: silentLogger, executor: inlineExecutor(nodeFileSystem) });
+    const started = startNode(config, { logger: silentLogger, executor: inlineExecutor(nodeFileSystem) });
+    const node = await withInit(rpc[at], started, { tls: { ca: ca.cert }, token: ROOT_TOKEN });
     onTestFinished(() => node.stop('the test is over'));
     return node;
   };

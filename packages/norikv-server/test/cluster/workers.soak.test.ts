@@ -97,7 +97,7 @@ describe('a cluster with workers', { timeout: 400_000, sequential: true }, () =>
     cluster = await ServerCluster.create({ nodes: FOUNDERS.length, plain: true, args });
     await norikv(['cert', 'init', '--certs-dir', inDir('certs')]);
     for (const id of ALL) await norikv(['cert', 'node', id, '127.0.0.1', '--certs-dir', inDir('certs')]);
-    await Promise.all(FOUNDERS.map((id) => start(id)));
+    await Promise.all([...FOUNDERS.map((id) => start(id, undefined, { init: false })), run(['init'])]);
     client = await connect(FOUNDERS);
     load.callers = load.written.map((_, caller) => call(caller).catch((error) => load.failures.push(error)));
   }, 120_000);

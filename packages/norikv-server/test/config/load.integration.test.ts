@@ -239,7 +239,7 @@ describe('rejects', () => {
     ['another single initial member', { flags: { 'initial-members': 'n2' } }, /^initial-members: .*not list n1/],
     ['an ID named twice', { flags: { join: 'a:1', 'initial-members': 'a,a' } }, /^initial-members: a is listed twice/],
     ['an address as an ID', { flags: { join: 'a:1', 'initial-members': 'a:1' } }, /a list of node IDs$/],
-    ['this node among two, and one expected', { flags: { join: 'a:1,127.0.0.1:7449' } }, /^expect: 1 .*which is 2/],
+    ['the setting bootstrap', { yaml: 'bootstrap: never\n' }, /bootstrap/],
     ['expect without join', { flags: { expect: '3' } }, /^expect: 3 .*--join is empty/],
     ['a node without port', { flags: { join: 'a:0' } }, /^join .*ports from 1 to 65535$/],
     ['a node named twice', { flags: { join: 'a:1,a:1', expect: '2' } }, /^join: a:1 is listed twice/],
@@ -283,8 +283,8 @@ describe('rejects', () => {
 
   test('a name in join may stand for several initial members', async () => {
     expect((await load({ flags: { join: 'all.example:7449', expect: '3' } })).config.expect).toBe(3);
-    const { config } = await load({ yaml: 'join: all.example:7449\ninitial-members: [007, b]\nbootstrap: false\n' });
-    expect(config).toMatchObject({ initialMembers: ['007', 'b'], bootstrap: 'never' });
+    const { config } = await load({ yaml: 'join: all.example:7449\ninitial-members: [007, b]\n' });
+    expect(config).toMatchObject({ initialMembers: ['007', 'b'] });
     const yaml = 'join: all.example:7449\nnode-id: &id 1.10\ndata-dir: *id\ninitial-members: [*id, 007]\n';
     expect((await load({ yaml })).config).toMatchObject({ dataDir: '1.10', initialMembers: ['1.10', '007'] });
   });

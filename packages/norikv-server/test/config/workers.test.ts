@@ -128,11 +128,11 @@ test("a worker advertises the node's hosts with its own ports, and joins only th
   const flags = { workers: 3, 'rpc-advertise': 'db1.example:7447', 'peer-advertise': '[fd00::1]:7448', ...hosts(3) };
   expect(await workerOf(0, flags)).toMatchObject({
     ...{ nodeId: 'n1', rpcAdvertise: 'db1.example:7450', peerAdvertise: '[fd00::1]:7448' },
-    ...{ gossipAddr: { port: 7449 }, expect: 3, bootstrap: 'allow' },
+    ...{ gossipAddr: { port: 7449 }, expect: 3 },
   });
   expect(await workerOf(2, flags)).toMatchObject({
     ...{ nodeId: 'n1~2', rpcAdvertise: 'db1.example:7456', peerAdvertise: '[fd00::1]:7457' },
-    ...{ gossipAddr: { port: 7458 }, join: ['10.0.0.1:7449'], bootstrap: 'never' },
+    ...{ gossipAddr: { port: 7458 }, join: ['10.0.0.1:7449'] },
   });
 });
 

@@ -9,6 +9,7 @@ import type { PeerTransport } from 'nori-raft';
 import { VirtualClock } from 'nori-testkit';
 import { loadKeyHasher } from 'norikv-protocol';
 import { noPeers } from '../../src/adapters/raft/no-peers.js';
+import { InitRequests } from '../../src/core/cluster/init-requests.js';
 import { RequestForwarder } from '../../src/core/forwarding/request-forwarder.js';
 import { LeaderLocator } from '../../src/core/leaders/leader-locator.js';
 import { LockService } from '../../src/core/locks/lock-service.js';
@@ -173,7 +174,7 @@ const serviceOf = async (store: Store, clock: StoreEnvironment['clock'], groupCo
     throw new Error('not part of this fixture');
   };
   const router = new Router(await loadKeyHasher(), evenRanges(SHARD_COUNT, groupCount));
-  const service = new KvService({ clock, status: unused, cluster: unused });
+  const service = new KvService({ clock, init: new InitRequests(clock), status: unused, cluster: unused });
   const forwarder = new RequestForwarder(service, clock, noopMeter);
   const alone = { peers: ALONE, leaders: locatorOf(ALONE, store.log, clock), remote: unused };
   const txns = new CrossGroupTxns({ store, clock, meter: noopMeter, featureLevel: () => FEATURE_LEVEL, ...alone });

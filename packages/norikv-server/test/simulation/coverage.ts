@@ -30,6 +30,7 @@ const REQUIRED = {
     ],
     rare: ['scan index damaged while down', 'entries in the history', 'keys in the history', 'count in the history'],
   },
+  membership: { common: [], rare: ['init interrupted'] },
   keySamples: { common: ['keys sampled'], rare: ['sample lacked a member'] },
   scanPeers: {
     common: ['exact entries checked', 'exact count checked', 'prefix deleted'],

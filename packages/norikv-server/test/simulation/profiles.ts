@@ -46,6 +46,8 @@ export interface Profile {
   readonly settings?: Partial<NodeConfig>;
   /** A node is replaced meanwhile. */
   readonly changesMembers?: boolean;
+  /** All nodes crash during a first `norikv init`, and restart without one. */
+  readonly interruptsInit?: boolean;
   readonly callers: Readonly<Partial<Record<Job, readonly CallerKind[]>>>;
   /** The longest pause between two operations of a writer. Default: 100. Long runs stay cheap with more. */
   readonly restMs?: number;
@@ -227,7 +229,7 @@ const BASIC = {
   mixed: { groups: 24, faults: [MIXED, MIXED], callers: EVERYTHING },
   groupPerShard: { groups: SHARD_COUNT, faults: [MIXED, MIXED], callers: EVERYTHING },
   fiveNodes: { nodes: [5], faults: [MIXED, MIXED], callers: { ...EVERYTHING, write: FEW, scan: ['forwarded'] } },
-  membership: { faults: [MIXED], changesMembers: true, callers: { write: FEW } },
+  membership: { faults: [MIXED], changesMembers: true, interruptsInit: true, callers: { write: FEW } },
   retries: {
     faults: [['requestsStalled', 'responsesHeld', 'clientReset', 'allRestarted'], ['lateDuplicate']],
     // A group of one shard keeps few enough client sessions for `lateDuplicate` to evict them.

@@ -15,6 +15,7 @@ import { Emptying } from './emptying.js';
 import { brief, type EventLog, keyViolation, lineAt, logKeyHistory } from './event-log.js';
 import { FAULTS } from './faults.js';
 import { GreedyClients } from './greedy-clients.js';
+import { initialize } from './initialization.js';
 import { sampleRepeatedly } from './key-samples.js';
 import { checkLeaders, prepareLeaders } from './leader-placement.js';
 import { stressLeases } from './leases.js';
@@ -349,7 +350,7 @@ export class Simulation {
     if (hasZones) setInitialZones(this, rng);
     const topology = this.profile.changesTopology ? new TopologyChanges(this, rng.fork()) : undefined;
     const upgrades = this.profile.upgrades && new Upgrades(this, rng.fork());
-    await Promise.all(this.nodes.map((node) => node.start()));
+    await initialize(this, new Rng(seed));
     this.#checkNodes();
     this.log('the cluster serves');
     const checkRestored = this.profile.startsFromRestore ? await startFromRestore(this, rng) : undefined;

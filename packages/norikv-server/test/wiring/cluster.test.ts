@@ -10,6 +10,7 @@ import type { NodeTransport } from '../../src/adapters/peer/peer-transport.js';
 import { AtomicFile } from '../../src/adapters/storage/atomic-file.js';
 import { type DataDir, openDataDir } from '../../src/adapters/storage/data-dir.js';
 import { loadConfig } from '../../src/config/load.js';
+import { InitRequests } from '../../src/core/cluster/init-requests.js';
 import { MetaGroup } from '../../src/core/meta/meta-group.js';
 import { META_GROUP } from '../../src/domain/cluster/groups.js';
 import { encodeMetaCommand } from '../../src/domain/cluster/meta-command.js';
@@ -30,6 +31,7 @@ const open = async (
 ): Promise<ClusterRuntime> => {
   const { config } = await loadConfig({ flags, env: {}, readText: async () => '' });
   return openCluster({
+    init: new InitRequests(systemClock),
     host: systemHost,
     config,
     fs,

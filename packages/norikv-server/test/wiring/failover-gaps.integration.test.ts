@@ -14,7 +14,7 @@ const SNAPSHOT_LAG_MS_MAX = 300;
 const PAUSE_MS = 10;
 const GROUPS = [1, 2, 3, 4, 5];
 const WORKER = {
-  config: { join: ['n1:7946'], expect: 1, bootstrap: 'never', peerAddr: { host: 'n1_1', port: 7454 } },
+  config: { join: ['n1:7946'], expect: 1, peerAddr: { host: 'n1_1', port: 7454 } },
 };
 
 interface Scenario {

@@ -14,6 +14,7 @@ afterEach(() => cluster.close());
 const start = async (configOf = (_id) => ({})) => {
   cluster = new VirtualCluster(IDS.length, GROUPS.length);
   const nodes = IDS.map((id) => cluster.start(id, { config: configOf(id) }));
+  await cluster.requestInit(nodes);
   await cluster.until(() => nodes.some(isReady), 1);
   await cluster.put(IDS[nodes.findIndex(isReady)], KEYS);
   await cluster.until(() => nodes.every(isReady));

@@ -74,7 +74,7 @@ test('the workers of a host that is cut off are no majority', async () => {
   const workers = ['n1~1', 'n1~2'];
   for (const [i, id] of workers.entries()) {
     const peerAddr = { host: id.replace('~', '_'), port: 7454 + i };
-    const worker = cluster.start(id, { config: { join: ['n1:7946'], expect: 1, bootstrap: 'never', peerAddr } });
+    const worker = cluster.start(id, { config: { join: ['n1:7946'], expect: 1, peerAddr } });
     await cluster.until(() => isReady(worker));
   }
   await run(3_000);

@@ -77,7 +77,7 @@ const tapCalls = (id, onCall) => {
 
 const WORKER = {
   host: 'n1~1',
-  config: { join: ['n1:7946'], expect: 1, bootstrap: 'never', peerAddr: { host: 'n1_1', port: 7454 } },
+  config: { join: ['n1:7946'], expect: 1, peerAddr: { host: 'n1_1', port: 7454 } },
 };
 const startWorker = (disk = undefined) =>
   cluster.start('n1~1', { ...WORKER, disk, config: { ...config, ...WORKER.config } });

@@ -32,6 +32,7 @@ const restart = (id) => cluster.start(id, { disk: cluster.nodes[id].kill() });
 test.each([['n1'], ['n3']])('a new cluster waits for no election timeout if %s opens its log first', async (first) => {
   cluster = new VirtualCluster(3, 6);
   for (const id of IDS) cluster.start(id).syncMs = id === first ? 2 : 6;
+  await cluster.requestInit(Object.values(cluster.nodes));
   await cluster.until(() => IDS.every((id) => replicasOf(id).length > 0), 5);
   expect(await timeUntil(() => IDS.every((id) => isReady(cluster.nodes[id])))).toBeLessThan(ELECTION_TIMEOUT_MS / 2);
 });

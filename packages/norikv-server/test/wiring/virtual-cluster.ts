@@ -106,9 +106,17 @@ export class VirtualCluster {
   /** Starts the initial members, and waits until they are ready and have registered. */
   async bootstrap(options: Readonly<Record<string, StartOptions>> = {}): Promise<void> {
     const nodes = this.#initialMembers.map((id) => this.start(id, options[id]));
+    await this.requestInit(nodes);
     const knowsAll = ({ parts }: VirtualNode): boolean =>
       [...parts!.cluster!.meta.state.nodes.values()].every(({ incarnation }) => incarnation !== '');
     await this.until(() => nodes.every((node) => isReady(node) && knowsAll(node)));
+  }
+
+  /** Sends `norikv init` to one of these nodes, and ignores the response. Releases up to 0.8.0 need none. */
+  async requestInit(nodes: readonly VirtualNode[]): Promise<void> {
+    await this.until(() => nodes.every(({ service }) => service !== undefined), 1);
+    const asked = nodes.find(({ service }) => 'init' in service);
+    asked?.service.init(120_000, new AbortController().signal).catch(() => {});
   }
 
   start(

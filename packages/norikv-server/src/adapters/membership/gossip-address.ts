@@ -11,6 +11,7 @@
 import type { Clock } from 'nori-io';
 import { formatAddress, isIpAddress, isLoopback, isWildcard, parseAddress } from '../../config/address.js';
 import type { NodeConfig } from '../../config/node-config.js';
+import { INIT_ADVICE, NO_CLUSTER } from '../../core/cluster/init-requests.js';
 import type { Logger } from '../../ports/logger.js';
 import type { Membership } from '../../ports/membership.js';
 import { checkReachable } from './own-addresses.js';
@@ -118,8 +119,8 @@ const isUsable = async (
       loggedMs = nowMs;
       logger.info(
         { join, gossip: membership.address },
-        'Waiting to bootstrap the cluster: no other node in --join responds at its gossip port. ' +
-          'If --join lists only this node, set --gossip-advertise to that address',
+        `${NO_CLUSTER}: no other node in --join responds at its gossip port. ` +
+          `If --join lists only this node, set --gossip-advertise to that address. ${INIT_ADVICE}`,
       );
     }
     await new Promise<void>((resolve) => clock.setTimer(POLL_INTERVAL_MS, resolve));

@@ -1,4 +1,4 @@
-// The `Admin` service: status, flush, decommission, the consistency check, manual compaction, the split and the
+// The `Admin` service: status, init, flush, decommission, the consistency check, manual compaction, the split and the
 // topology.
 
 import type { MessageInitShape } from '@bufbuild/protobuf';
@@ -22,6 +22,7 @@ import { isReleased } from '../../core/monitoring/old-keys.js';
 import { linkedController } from '../../core/time/waiting.js';
 import { asGroupId } from '../../domain/cluster/groups.js';
 import { isMainWorker } from '../../domain/cluster/hosts.js';
+import { hexToBytes } from '../../domain/codec/hex.js';
 import { NodeError } from '../../domain/node-error.js';
 import type { CheckEvent, CheckRequest } from '../../ports/check.js';
 import type { CompactEvent, CompactRequest } from '../../ports/compaction.js';
@@ -35,6 +36,7 @@ import { toInteger } from './request-fields.js';
 /** At a lower rate, a check would pin tables for days. */
 const BYTES_PER_SECOND_MIN = 64 * 1024;
 const RUN_ID_LENGTH_MAX = 64;
+const INIT_WAIT_MS = { default: 30_000, max: 3_600_000 };
 const LAST_RESULT = 'This is the result of its last periodic check, because only an admin can request a new one.';
 
 const GROUP_VERDICTS = {
@@ -122,6 +124,18 @@ export const adminService = (
         sinceMs: BigInt(Math.round(sinceMs)),
       })),
     };
+  },
+
+  async init({ waitMs }, context) {
+    if (waitMs > INIT_WAIT_MS.max) {
+      throw new NodeError('INVALID_ARGUMENT', `wait_ms must be at most ${INIT_WAIT_MS.max}.`);
+    }
+    const call = linkedController(context.signal, drainSignal);
+    try {
+      return { clusterId: hexToBytes(await node.init(waitMs || INIT_WAIT_MS.default, call.signal)) };
+    } finally {
+      call.abort();
+    }
   },
 
   async flush() {

@@ -39,6 +39,7 @@ const NEEDS: ReadonlyMap<string, Need | undefined> = new Map([
   ...needsOf(Meta, { watchCluster: 'user' }),
   ...needsOf(Admin, {
     status: 'user',
+    init: 'admin',
     flush: 'admin',
     decommission: 'admin',
     check: 'admin',

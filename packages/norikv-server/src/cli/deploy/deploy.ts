@@ -1,12 +1,13 @@
 // norikv deploy. A run can be interrupted anywhere, and an operator can change a machine by hand, so a record of past
-// progress could be wrong. The command therefore keeps no state: each run compares the machines with the folders. For
-// example, if a run ends after the first of three machines, the next finds that one up to date and continues with the
-// second.
+// progress could be wrong. The command therefore keeps no such record: each run compares the machines with the folders.
+// For example, if a run ends after the first of three machines, the next finds that one up to date and continues with
+// the second.
 import { setTimeout as sleep } from 'node:timers/promises';
 import { isOlder } from '../../domain/cluster/features.js';
 import { usageFailure } from '../failure.js';
 import { writeError } from '../output.js';
 import { INSTALLED } from '../prepare/folder.js';
+import { assertSomeData, createCluster, isFirstStart, noteFirstStart } from './first-start.js';
 import { type Fleet, idsOf, say } from './fleet.js';
 import type { Machine } from './machine.js';
 
@@ -54,11 +55,14 @@ export const deploy = async (fleet: Fleet, request: DeployRequest): Promise<void
     ];
     await say(`${machine.id} (${machine.host}): ${steps.join('; ') || 'nothing to change'}.`);
   }
+  const isFirst = isFirstStart(fleet);
+  if (isFirst && request.starts) await say('The nodes will create a new cluster.');
   if (restarting.length > 0 && !survivesRestart(fleet))
     writeError('WARNING: Each restart makes the cluster unavailable.');
   if (options.isDryRun) return say('OK This was a dry run. No machine was changed.');
 
   fleet.outcome = 'The deployment is unfinished. Correct any problem, and repeat the command to continue.';
+  if (isFirst) await noteFirstStart();
   const others = machines.filter((machine) => !restarting.includes(machine));
   const idle = others.filter((machine) => upgrading.includes(machine));
   await fleet.each(idle, (machine) => machine.installArchive(archive!));
@@ -73,6 +77,8 @@ export const deploy = async (fleet: Fleet, request: DeployRequest): Promise<void
   const changed = (pattern: RegExp): Machine[] =>
     others.filter((machine) => isRunning(machine) && changes[machines.indexOf(machine)]!.some((p) => pattern.test(p)));
   if (changed(/\/certs\//).length > 0) await sleep(RELOAD_MS);
+  if (request.starts && isFirst) await createCluster(fleet);
+  else if (request.starts) assertSomeData(fleet);
   if (!request.starts) await say(`OK Installed ${idsOf(machines)}. No node was started.`);
   else await say(`OK Ready in cluster ${await fleet.untilReady(machines)}: ${idsOf(machines)}.`);
   const outdated = changed(/^\/etc\/norikv\.yaml|norikv\.service|data\.key/);

@@ -17,6 +17,7 @@ import { checkSafeToStop } from '../safe-to-stop.js';
 import type { SessionOptions } from '../session.js';
 import { upgradeObstacle } from '../upgrade-obstacle.js';
 import { type Archive, readArchive } from './archive.js';
+import { noteCluster } from './first-start.js';
 import { Machine } from './machine.js';
 import { runOwnCommand } from './own-command.js';
 import { Ssh } from './root-shell.js';
@@ -44,7 +45,6 @@ export const readFolders = async ({ allowsOlder }: FleetOptions): Promise<readon
   }
   const { folders, notes } = await prepareFolders({
     nodes: [],
-    bootstrap: undefined,
     backupTo: undefined,
     allowsOlder,
   });
@@ -217,6 +217,7 @@ export class Fleet {
       });
       return reasons.flat();
     });
+    if (mustBeReady) await noteCluster(clusterId);
     return clusterId;
   }
 

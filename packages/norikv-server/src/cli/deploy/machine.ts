@@ -12,6 +12,8 @@ export interface MachineState {
   readonly version: string;
   /** The SHA-256 of the archive that `norikv deploy` has installed. */
   readonly archive: string;
+  /** The ID of the node that has been installed here before. */
+  readonly installed: string;
   readonly service: 'serving' | 'starting' | 'stopped';
   /** The ID of the cluster in the data directory. */
   readonly cluster: string;

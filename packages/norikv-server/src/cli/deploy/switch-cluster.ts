@@ -47,10 +47,6 @@ export const switchCluster = async (fleet: Fleet, wanted: string, request: Switc
     keptFolders(machine).findLast((folder) => keptClusterOf(folder) === target) ??
     (machine.state.staged === target && !current.isServing ? STAGED : undefined);
   const empty = pending.filter((machine) => sourceOf(machine) === undefined);
-  const bootstrapping = empty.find(({ folder }) => folder.config.bootstrap !== 'never');
-  if (bootstrapping !== undefined) {
-    throw fleet.failure(`${bootstrapping.id} would start empty`, 'Run `norikv prepare --bootstrap never` first.');
-  }
   // Where the target serves too, the destination belongs to it.
   const destination = old.isServing && !current.isServing && request.takesLastBackup && backups.destination;
   const lines = [

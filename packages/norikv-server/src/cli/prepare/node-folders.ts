@@ -3,6 +3,7 @@
 //   certs/, data.key, backup.key    the secrets, as `norikv cert` and `norikv key` manage them; created only once
 //   backup.token                    from `norikv user add`, once the cluster runs
 //   client.env                      the variables that connect the CLI as root
+//   cluster-id                      from `norikv deploy`, once the cluster runs
 //   nodes/ID/                       what deploy/install-node.sh installs on one machine
 //
 // In a node's folder, norikv.yaml, norikv-backup.env, drop-ins and edited units belong to the operator. Everything else
@@ -52,7 +53,6 @@ export interface NodeName {
 
 export interface PrepareRequest {
   readonly nodes: readonly NodeName[];
-  readonly bootstrap: 'allow' | 'never' | undefined;
   readonly backupTo: string | undefined;
   /** Undefined keeps the schedule of the backups. */
   readonly isContinuous?: boolean | undefined;
@@ -70,7 +70,6 @@ export interface Prepared {
     readonly nodeId: string;
     readonly dir: string;
     readonly endpoint: string;
-    readonly bootstrap: string;
     /** Null on the nodes that take no backups. */
     readonly backups: string | null;
     readonly continuous?: true;
@@ -113,7 +112,6 @@ const prepare = async (request: PrepareRequest): Promise<Prepared> => {
     nodeId: folder.config.nodeId,
     dir: folder.dir,
     endpoint: endpointOf(folder.config),
-    bootstrap: folder.config.bootstrap ?? 'allow',
     backups: backupVariablesOf(folder).DEST ?? null,
     ...(hasContinuousBackups(folder) && { continuous: true as const }),
   }));
@@ -133,12 +131,15 @@ const folderOf = async (name: string, yaml: string): Promise<Folder> => {
 const endpointsOf = (folders: readonly Folder[]): string => folders.map(({ config }) => endpointOf(config)).join();
 
 /** Nodes that are added to existing folders can only join those. */
-const planFolders = async ({ nodes, bootstrap }: PrepareRequest): Promise<{ planned: Folder[]; notes: string[] }> => {
-  const withMode = (yaml: string): string => (bootstrap ? withLine(yaml, 'bootstrap:', ` ${bootstrap}`) : yaml);
+const planFolders = async ({ nodes }: PrepareRequest): Promise<{ planned: Folder[]; notes: string[] }> => {
+  const upgrades: string[] = [];
   const folders: Folder[] = [];
   for (const name of existsSync(NODES) ? (await readdir(NODES)).sort() : []) {
     const yaml = await readText(join(NODES, name, CONFIG));
-    if (yaml !== undefined) folders.push(await folderOf(name, withMode(yaml)));
+    if (yaml === undefined) continue;
+    const current = withoutBootstrap(yaml);
+    if (current !== yaml) upgrades.push(`Removed the setting bootstrap from ${join(NODES, name, CONFIG)}.`);
+    folders.push(await folderOf(name, current));
   }
   if (folders.length + nodes.length === 0) {
     throw usageFailure(
@@ -166,9 +167,9 @@ const planFolders = async ({ nodes, bootstrap }: PrepareRequest): Promise<{ plan
   const shared = await sharedSettingsOf(added.length > 0 ? folders : [], initialOf);
   for (const node of added) {
     const yaml = stringify({ ...settingsOf(node, peers, isFirst), ...shared.settings }, { lineWidth: 0 });
-    folders.push({ ...(await folderOf(node.nodeId, withMode(yaml))), dropIns: shared.dropIns });
+    folders.push({ ...(await folderOf(node.nodeId, yaml)), dropIns: shared.dropIns });
   }
-  const notes = describeSharing(shared, added.map(({ nodeId }) => nodeId).join(', '));
+  const notes = [...upgrades, ...describeSharing(shared, added.map(({ nodeId }) => nodeId).join(', '))];
   return { planned: folders.sort((a, b) => (a.dir < b.dir ? -1 : 1)), notes };
 };
 
@@ -176,11 +177,23 @@ const settingsOf = ({ nodeId, host }: NodeName, peers: readonly string[], isInit
   'node-id': nodeId,
   'data-dir': '/var/lib/norikv',
   ...Object.fromEntries(Object.entries(PORTS).map(([name, port]) => [`${name}-addr`, formatAddress({ host, port })])),
-  join: peers,
-  ...(isInitial ? { expect: peers.length } : { bootstrap: 'never' }),
+  ...(isInitial
+    ? { join: peers, expect: peers.length }
+    : { join: peers.filter((peer) => peer !== formatAddress({ host, port: PORTS.gossip })) }),
   'certs-dir': `${INSTALLED}/certs`,
   'encryption-key-file': `${INSTALLED}/data.key`,
 });
+
+/**
+ * Releases up to 0.8.0 wrote the setting `bootstrap` into the folders. Without it and `expect`, they refuse a `join`
+ * that lists the node itself, so that entry goes too, and the file also suits a node that is not upgraded yet.
+ */
+const withoutBootstrap = (yaml: string): string => {
+  const rest = yaml.replace(/^bootstrap:.*\n?/m, '');
+  if (rest === yaml || /^(expect|initial-members):/m.test(rest)) return rest;
+  const own = /^gossip-addr: (.+)$/m.exec(rest)?.[1];
+  return rest.replace(/^join:\n( {2}- .*\n){2,}/m, (list) => list.replace(`  - ${own}\n`, ''));
+};
 
 /** Replaces the line that begins with `start`, or appends one. */
 const withLine = (text: string, start: string, rest: string): string => {

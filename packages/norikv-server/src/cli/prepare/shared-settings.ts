@@ -8,7 +8,7 @@ import { dropInsOf } from './folder-files.js';
 export type Settings = Readonly<Record<string, unknown>>;
 
 /** `norikv prepare` chooses these for each node. */
-const MEMBERSHIP = /^(node-id|join|expect|initial-members|bootstrap)$/;
+const MEMBERSHIP = /^(node-id|join|expect|initial-members)$/;
 /** These describe one machine, even if the existing ones agree. */
 const OF_MACHINE = /-(addr|advertise)$|^zone$/;
 

@@ -344,8 +344,7 @@ const startCommandOf = (
     ...(['flag', 'env'].includes(kindOf('node-id')) ? ['--node-id', nodeId] : []),
     ...(zone === '' || loaded.config.zone ? [] : ['--zone', zone]),
     ...(workers === 1 || kindOf('workers') !== 'default' ? [] : ['--workers', String(workers)]),
-    // A node that may bootstrap refuses a list with its own address, unless --expect counts the list.
-    ...(members.length === 1 || join.length > 0 ? [] : ['--join', 'GOSSIP_ADDRESSES', '--bootstrap', 'never']),
+    ...(members.length === 1 || join.length > 0 ? [] : ['--join', 'GOSSIP_ADDRESSES']),
     ...(flags.dataEncryptionKeyFile === undefined ? [] : ['--encryption-key-file', flags.dataEncryptionKeyFile]),
     ...(flags.dataEncryptionKeyCommand === undefined ? [] : ['--encryption-key-command', 'COMMAND']),
     // Without certificates, the node would serve the users' keys to anyone.

@@ -205,6 +205,10 @@ class GuardedNode implements KvNode {
     return this.#node.onClusterChange(listener);
   }
 
+  init(waitMs: number, signal: AbortSignal): Promise<string> {
+    return this.#guard.asAdmin({ operation: 'init' }, () => this.#node.init(waitMs, signal));
+  }
+
   flush(): Promise<void> {
     return this.#guard.asAdmin({ operation: 'flush' }, () => this.#node.flush());
   }

@@ -4,6 +4,7 @@ import {
   type BootstrapState,
   type BootstrapSurvey,
   type ClusterSighting,
+  isVacant,
   membersKey,
   nextStep,
 } from '../../domain/cluster/bootstrap.js';
@@ -22,9 +23,12 @@ import type { Identity, IdentityStore } from '../../ports/identity.js';
 import type { Logger } from '../../ports/logger.js';
 import { within } from '../time/waiting.js';
 import type { ClusterDirectory, SeenNode } from './cluster-directory.js';
+import { INIT_ADVICE, type InitRequests, NO_CLUSTER } from './init-requests.js';
 
 const POLL_INTERVAL_MS = 200;
 const JOIN_INTERVAL_MS = 1_000;
+/** A node that finds its cluster sooner logs nothing. */
+const FIRST_LOG_MS = 2_000;
 const LOG_INTERVAL_MS = 5_000;
 /** How long a restarting member waits for a response from its seeds before it continues without one. */
 const SEED_TIMEOUT_MS = 1_500;
@@ -44,7 +48,7 @@ export interface BootstrapDependencies {
   readonly expect: number;
   /** The only nodes that may bootstrap. Empty: those that `join` leads to. */
   readonly initialMembers: readonly MemberId[];
-  readonly mayBootstrap: boolean;
+  readonly init: InitRequests;
   /** The number of Raft groups of a new cluster. Undefined: one per shard. */
   readonly groups: number | undefined;
   /** `groups` is a default, which yields to a higher one: the initial members may differ in their workers. */
@@ -75,6 +79,8 @@ const hasAcceptedDefault = ({ takesDefaultGroup, groups }: NodeDescriptor): bool
  * Creating a cluster whenever no member responds would be wrong: if n3 loses its disk and restarts while it cannot
  * reach n1 and n2, there would be two clusters behind the same addresses. So n3 waits for its *seeds*, the entries of
  * `--join`. It joins if one of them is a member, and bootstraps only together with all initial members.
+ * All of them may have unmounted volumes, so they also wait for `norikv init`. The node that gets that call gossips a
+ * flag for as long as the call is open.
  *
  * This class uses only gossip and the identity file, because Raft does not run yet. It resolves the seeds again at each
  * poll. A *blank* node is one without any data.
@@ -101,12 +107,18 @@ export class ClusterBootstrap {
   constructor(deps: BootstrapDependencies) {
     this.#deps = deps;
     this.#wantedGroups = deps.groups;
-    this.#lastLoggedMs = deps.clock.monotonic();
+    this.#lastLoggedMs = deps.clock.monotonic() - LOG_INTERVAL_MS + FIRST_LOG_MS;
   }
 
   /** Resolves when the node's cluster is known. @throws StartupError if it can neither bootstrap nor join one */
   async run(): Promise<BootstrapResult> {
-    const { clock, identityStore, directory, signal } = this.#deps;
+    const result = await this.#findCluster();
+    this.#deps.init.onCluster(result.clusterId);
+    return result;
+  }
+
+  async #findCluster(): Promise<BootstrapResult> {
+    const { clock, identityStore, directory, init, signal } = this.#deps;
     if (directory.membership === undefined) return this.#bootstrapAlone();
     const { identity } = identityStore;
     if (identity !== undefined && identity.phase !== 'accepted') return this.#rejoin(identity);
@@ -115,6 +127,7 @@ export class ClusterBootstrap {
     if (identity?.phase === 'accepted') this.#announceAccepted(identity);
     let wake = (): void => {};
     const unsubscribe = directory.onChange(() => wake());
+    init.onChange = () => wake();
     try {
       for (;;) {
         const changed = new Promise<void>((resolve) => {
@@ -136,12 +149,6 @@ export class ClusterBootstrap {
     const members = [directory.nodeId];
     const { identity } = identityStore;
     if (identity === undefined || identity.phase === 'accepted') {
-      if (!this.#deps.mayBootstrap) {
-        const why =
-          `${this.#deps.dataDir} holds no data, and --bootstrap is never. ` +
-          'Check that the data volume is mounted, or set --join to the members of a cluster.';
-        throw new StartupError('BOOTSTRAP_REFUSED', why);
-      }
       const clusterId = identity?.clusterId ?? newClusterId();
       if (identity?.members !== undefined && identity.members.length > 1) {
         const why =
@@ -226,6 +233,7 @@ export class ClusterBootstrap {
       phase: phase === 'joining' ? 'joining' : 'formed',
       members: initialMembers === undefined ? '' : membersKey(initialMembers),
       takesDefaultGroup: false,
+      isInitRequested: false,
     });
     return { clusterId, initialMembers: initialMembers && [...initialMembers].sort(), isJoining: phase === 'joining' };
   }
@@ -257,30 +265,27 @@ export class ClusterBootstrap {
 
   /** One poll of the seeds. Undefined: no result yet. */
   async #step(): Promise<BootstrapResult | undefined> {
-    const { clock, directory, expect, initialMembers, mayBootstrap, join, identityStore, newClusterId } = this.#deps;
+    const { clock, directory, expect, initialMembers, init, join, identityStore, newClusterId } = this.#deps;
     this.#checkJoin();
     if (clock.monotonic() - this.#lastJoinMs >= JOIN_INTERVAL_MS) this.#joinSeeds(join);
     const { resolved, addresses } = await this.#resolveSeeds();
     const named = this.#aliveAt(addresses);
     this.#checkCompatible(named);
-    if (!this.#agreeOnGroups(named)) return undefined;
     const isNamed = addresses.has(directory.membership!.address);
-    if (isNamed && mayBootstrap && initialMembers.length === 0 && expect < join.length) {
-      throw new StartupError(
-        'BOOTSTRAP_REFUSED',
-        `--expect is ${expect}, but --join lists ${join.length} nodes, including this one. ` +
-          'Set --expect to the number of nodes in --join.',
-      );
-    }
+    const survey = this.#survey(resolved, named);
+    if (isVacant(directory.nodeId, survey, { expect, initialMembers, isNamed })) init.onVacancy();
+    const isRequested = this.#shareRequests();
+    if (!this.#agreeOnGroups(named)) return undefined;
     const { identity } = identityStore;
     const state: BootstrapState = {
       accepted: identity === undefined ? undefined : { clusterId: identity.clusterId, members: identity.members ?? [] },
       isFormed: false,
     };
-    const settings = { expect, initialMembers, mayBootstrap, isNamed };
-    const step = nextStep(directory.nodeId, state, this.#survey(resolved, named), settings, newClusterId);
+    const settings = { expect, initialMembers, isNamed, isRequested };
+    const step = nextStep(directory.nodeId, state, survey, settings, newClusterId);
     switch (step.type) {
       case 'wait':
+        for (const sighting of this.#sightedMembers.values()) init.onSighting(sighting);
         this.#logWait(step.why + this.#addressHints(addresses, named.length));
         return undefined;
       case 'refuse':
@@ -300,9 +305,28 @@ export class ClusterBootstrap {
         return this.#announceMembership({ ...step.proposal, phase: 'formed' });
       case 'join':
         if (identity !== undefined) await identityStore.discardProposal();
-        directory.announce({ clusterId: step.clusterId, phase: 'joining', members: '', takesDefaultGroup: false });
+        directory.announce({
+          clusterId: step.clusterId,
+          phase: 'joining',
+          members: '',
+          takesDefaultGroup: false,
+          isInitRequested: false,
+        });
         return { clusterId: step.clusterId, initialMembers: undefined, isJoining: true };
     }
+  }
+
+  /** Gossips whether this node has an open request, and returns whether any live node has one. */
+  #shareRequests(): boolean {
+    const { directory, init, join } = this.#deps;
+    const { isRequested } = init;
+    if (isRequested !== (directory.descriptor.isInitRequested ?? false)) {
+      directory.announce({ isInitRequested: isRequested });
+      this.#joinSeeds(join);
+    }
+    const hasRequest = ({ presence, descriptor }: SeenNode): boolean =>
+      presence === 'alive' && descriptor?.isInitRequested === true;
+    return isRequested || directory.seen.values().some(hasRequest);
   }
 
   /** @param named the live nodes at the seeds' addresses */
@@ -445,12 +469,15 @@ export class ClusterBootstrap {
   }
 
   #logWait(why: string): void {
-    const { clock, logger } = this.#deps;
+    const { clock, directory, init, logger } = this.#deps;
+    // A further worker joins through its main worker, whose cluster exists.
+    const isMain = isMainWorker(directory.nodeId);
+    if (isMain) init.waitFor(why);
     if (clock.monotonic() - this.#lastLoggedMs < LOG_INTERVAL_MS) return;
     this.#lastLoggedMs = clock.monotonic();
     logger.info(
-      { join: this.#deps.join, gossip: this.#deps.directory.membership!.address },
-      `Waiting to bootstrap the cluster: ${why}`,
+      { join: this.#deps.join, gossip: directory.membership!.address },
+      isMain ? `${NO_CLUSTER}: ${why}. ${INIT_ADVICE}` : `Waiting to join the cluster: ${why}`,
     );
   }
 

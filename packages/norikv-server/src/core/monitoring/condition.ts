@@ -7,6 +7,7 @@ export type ProblemCode =
   | 'LEADER_UNREACHABLE'
   | 'UDP_BLOCKED'
   | 'JOIN_STUCK'
+  | 'NO_CLUSTER'
   | 'NO_LEADER'
   | 'NOT_LEADING'
   | 'KEYS_LOCKED'

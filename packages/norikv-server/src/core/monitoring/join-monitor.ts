@@ -3,6 +3,7 @@ import type { Gauge, Meter } from 'nori-observe';
 import { isMainWorker } from '../../domain/cluster/hosts.js';
 import type { Logger } from '../../ports/logger.js';
 import type { Problem } from '../../ports/monitoring.js';
+import { INIT_ADVICE, type InitRequests, NO_CLUSTER } from '../cluster/init-requests.js';
 import type { ProblemCode } from './condition.js';
 
 const STUCK_MS = 30_000;
@@ -15,6 +16,7 @@ export interface JoinMonitorDependencies {
   readonly gossipPort: number;
   /** The setting. Empty: the node advertises the address that it listens at. */
   readonly peerAdvertise: string;
+  readonly init: Pick<InitRequests, 'wait'>;
   readonly clock: Clock;
   readonly meter: Meter;
   readonly logger: Logger;
@@ -33,8 +35,13 @@ export class JoinMonitor {
     });
   }
 
-  get problem(): Problem | undefined {
-    return this.#problem;
+  get problems(): Problem[] {
+    const stuck = this.#problem === undefined ? [] : [this.#problem];
+    const { wait } = this.#deps.init;
+    if (wait === undefined) return stuck;
+    const code: ProblemCode = 'NO_CLUSTER';
+    const message = `${NO_CLUSTER.replace('The', 'This')}: ${wait.why}.`;
+    return [{ code, isCritical: true, message, advice: `${INIT_ADVICE}.`, sinceMs: wait.sinceMs }, ...stuck];
   }
 
   /** Watches a step of the start that waits for other nodes. */

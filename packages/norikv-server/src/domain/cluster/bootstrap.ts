@@ -50,8 +50,8 @@ export interface BootstrapSettings {
   readonly expect: number;
   /** `--initial-members`: their ids. If there are any, `expect` does not apply. */
   readonly initialMembers: readonly MemberId[];
-  /** False with `--bootstrap never`. */
-  readonly mayBootstrap: boolean;
+  /** A `norikv init` call is open, on this node or on another one. */
+  readonly isRequested: boolean;
   /** Whether `--join` leads to this node. If not, it can join a cluster but not bootstrap one. */
   readonly isNamed: boolean;
 }
@@ -100,9 +100,13 @@ const EMPTY_ALL = 'Empty the data directories of all nodes that have not complet
  *
  * 1. A node that sees a member of a cluster at an address of `--join` joins that cluster.
  * 2. It waits while a cluster may exist: gossip has shown one, or an address of `--join` does not respond.
- * 3. It waits until it sees all initial members. The one with the lowest id then proposes a cluster id.
+ * 3. It waits until it sees all initial members, and a request of `norikv init`. The one with the lowest id then
+ *    proposes a cluster id.
  * 4. Each other node accepts the proposal if it is for the same set of nodes.
  * 5. A node completes the bootstrap when all have accepted, or when another initial member has completed it.
+ *
+ * Accepting, and being the first to complete, both need an open request. A stored proposal is therefore not enough to
+ * create a cluster after a restart, when the other volumes may be unmounted.
  *
  * A node holds at most one proposal, and a bootstrap needs every node of its proposal. Two proposals that share a node
  * can therefore never both complete. A node gives up its proposal only to join a cluster. It has not voted in Raft by
@@ -129,10 +133,21 @@ export const nextStep = (
     if (member.clusterId === accepted?.clusterId) return { type: 'form', proposal: accepted };
     return { type: 'join', clusterId: member.clusterId };
   }
-  if (!settings.mayBootstrap) return wait('no cluster was found, and --bootstrap is never');
   return accepted === undefined
     ? beforeAccepting(nodeId, survey, settings, newClusterId)
-    : afterAccepting(nodeId, accepted, survey);
+    : afterAccepting(nodeId, accepted, survey, settings);
+};
+
+/** Whether all initial members respond, as far as this node knows them, and no node has a cluster. */
+export const isVacant = (
+  nodeId: MemberId,
+  { seen, silent, sightings }: BootstrapSurvey,
+  { expect, initialMembers, isNamed }: Omit<BootstrapSettings, 'isRequested'>,
+): boolean => {
+  const running = [...(isNamed ? [nodeId] : []), ...seen.map((notice) => notice.nodeId)];
+  const isComplete =
+    initialMembers.length > 0 ? initialMembers.every((id) => running.includes(id)) : running.length >= expect;
+  return isComplete && silent.length === 0 && sightings.every(({ isProposal }) => isProposal);
 };
 
 /** Waits if a node belongs to a cluster, or if one outside `members` has accepted a proposal. */
@@ -154,6 +169,9 @@ const waitForSilent = (silent: readonly string[]): BootstrapStep | undefined =>
     ? undefined
     : wait(`no response from ${silent.join(', ')} in --join, where a member of an existing cluster may run`);
 
+const waitForRequest = (isRequested: boolean): BootstrapStep | undefined =>
+  isRequested ? undefined : wait('`norikv init` has not created one');
+
 /** Names the initial members that are not running, and the running nodes for which they may be misspelt. */
 const describeAbsent = (initialMembers: readonly MemberId[], running: readonly string[]): string => {
   if (initialMembers.length === 0) return '';
@@ -166,11 +184,11 @@ const describeAbsent = (initialMembers: readonly MemberId[], running: readonly s
 const beforeAccepting = (
   nodeId: MemberId,
   { seen, silent, sightings }: BootstrapSurvey,
-  { expect, initialMembers, isNamed }: BootstrapSettings,
+  { expect, initialMembers, isNamed, isRequested }: BootstrapSettings,
   newClusterId: () => string,
 ): BootstrapStep => {
   const isListed = (id: string): boolean => initialMembers.length === 0 || initialMembers.includes(id);
-  const cannot = 'no cluster was found, and this node cannot bootstrap one because';
+  const cannot = 'this node can only join one, because';
   if (!isListed(nodeId)) return wait(`${cannot} --initial-members does not list it`);
   if (!isNamed) return wait(`${cannot} --join does not list it`);
   const others = seen.filter((notice) => isListed(notice.nodeId));
@@ -189,7 +207,7 @@ const beforeAccepting = (
         'Set --expect to their number, or choose among them with --initial-members',
     );
   }
-  return waitForSilent(silent) ?? proposeOrAccept(nodeId, members, others, newClusterId);
+  return waitForSilent(silent) ?? waitForRequest(isRequested) ?? proposeOrAccept(nodeId, members, others, newClusterId);
 };
 
 const proposeOrAccept = (
@@ -218,6 +236,7 @@ const afterAccepting = (
   nodeId: MemberId,
   accepted: BootstrapProposal,
   { seen, silent, sightings }: BootstrapSurvey,
+  { isRequested }: BootstrapSettings,
 ): BootstrapStep => {
   const foreign = sightings.filter(({ clusterId }) => clusterId !== accepted.clusterId);
   const sighted = waitForSighted(foreign, accepted.members);
@@ -234,5 +253,5 @@ const afterAccepting = (
     }
   }
   if (missing.length > 0) return wait(`${missing.join(', ')} must accept cluster ${accepted.clusterId}`, missing);
-  return waitForSilent(silent) ?? { type: 'form', proposal: accepted };
+  return waitForSilent(silent) ?? waitForRequest(isRequested) ?? { type: 'form', proposal: accepted };
 };

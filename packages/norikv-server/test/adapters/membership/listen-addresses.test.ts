@@ -9,7 +9,7 @@ const listening = async (hosts, flags = {}, hostname = 'db1') => {
   const ports = Object.entries({ rpc: 7447, peer: 7448, gossip: 7449, http: 8080 });
   const all = {
     ...Object.fromEntries(ports.map(([name, port]) => [`${name}-addr`, `db1.internal:${port}`])),
-    ...{ join: 'db1.internal:7449,db2.internal:7449', bootstrap: 'never', 'certs-dir': '/certs', ...flags },
+    ...{ join: 'db1.internal:7449,db2.internal:7449', 'certs-dir': '/certs', ...flags },
   };
   const { config } = await loadConfig({ flags: all, env: {}, readText: async () => '' });
   const routes = { '10.0.0.2': '10.0.0.1', 'fd00::2': 'fd00::1' };

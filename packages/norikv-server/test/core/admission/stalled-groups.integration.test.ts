@@ -5,6 +5,7 @@ import { loadKeyHasher, OPERATION_KIND } from 'norikv-protocol';
 import { expect, onTestFinished, test } from 'vitest';
 import { OperationRunner } from '../../../src/adapters/rpc/operation-runner.js';
 import { RequestMetrics } from '../../../src/adapters/telemetry/request-metrics.js';
+import { InitRequests } from '../../../src/core/cluster/init-requests.js';
 import { ForwardedRequestHandler } from '../../../src/core/forwarding/forwarded-request-handler.js';
 import { RequestForwarder } from '../../../src/core/forwarding/request-forwarder.js';
 import { Router } from '../../../src/core/requests/router.js';
@@ -36,7 +37,7 @@ const start = async (mib) => {
   await cluster.start(...IDS);
   const { clock } = cluster;
   const router = new Router(await loadKeyHasher(), evenRanges(SHARD_COUNT, 4));
-  const services = Object.fromEntries(IDS.map((id) => [id, new KvService({ clock })]));
+  const services = Object.fromEntries(IDS.map((id) => [id, new KvService({ clock, init: new InitRequests(clock) })]));
   const forward = (to, body) =>
     to === 'n3'
       ? new Promise(() => {})

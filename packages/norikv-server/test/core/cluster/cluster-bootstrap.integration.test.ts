@@ -15,6 +15,7 @@ import {
   ClusterBootstrap,
 } from '../../../src/core/cluster/cluster-bootstrap.js';
 import { ClusterDirectory } from '../../../src/core/cluster/cluster-directory.js';
+import { InitRequests } from '../../../src/core/cluster/init-requests.js';
 import { encodeDescriptor, type NodeDescriptor } from '../../../src/domain/cluster/node-descriptor.js';
 import type { Identity, IdentityPhase } from '../../../src/ports/identity.js';
 import { silentLogger } from '../../../src/ports/logger.js';
@@ -81,13 +82,16 @@ const start = async (
   const descriptor = { ...BLANK, groups: settings.groups ?? BLANK.groups };
   const membership = settings.join?.length === 0 ? undefined : await gossip(number, descriptor);
   let logged = '';
+  const init = new InitRequests(systemClock);
+  init.request(60_000, stopping.signal).catch(() => {});
   const result = new ClusterBootstrap({
     clock,
     logger: { ...silentLogger, info: (_, message) => void (logged = message) },
     dataDir: '/data',
     identityStore: dataDir,
     directory: new ClusterDirectory({ nodeId, descriptor, membership }),
-    ...{ join: [`all.test:${port}`], expect: 3, initialMembers: [], mayBootstrap: true },
+    ...{ join: [`all.test:${port}`], expect: 3, initialMembers: [] },
+    init,
     ...{ storedAddresses: [], isSettledMember: false, groups: undefined },
     newClusterId: () => randomBytes(16).toString('hex'),
     checkReachable: async () => {},
@@ -165,10 +169,10 @@ describe.skipIf(platform() !== 'linux')('nodes with one name in --join', { timeo
     expect(results.map(({ isJoining }) => isJoining)).toEqual([false, false, false, true, true, true]);
   });
 
-  test('with --bootstrap never, wait for members that are not in DNS yet', async () => {
+  test('without a request, wait for members that are not in DNS yet', async () => {
     publish(1, 2, 3);
-    const nodes = await startAll([1, 2, 3], { mayBootstrap: false });
-    await Promise.all(nodes.map((node) => node.waits('--bootstrap is never')));
+    const nodes = await startAll([1, 2, 3], { init: new InitRequests(systemClock) });
+    await Promise.all(nodes.map((node) => node.waits('`norikv init` has not created one')));
     await startMember(4);
     publish(1, 2, 3, 4);
     expect(await resultsOf(nodes)).toEqual([JOINED, JOINED, JOINED]);
@@ -190,10 +194,4 @@ describe.skipIf(platform() !== 'linux')('nodes with one name in --join', { timeo
     const results = await resultsOf([second, ...(await startAll([1, 3]))]);
     expect(results).toEqual(members.map(() => ({ clusterId: PROPOSED, initialMembers: members, isJoining: false })));
   });
-});
-
-test('an empty node without --join refuses to start with --bootstrap never', async () => {
-  const node = await start(1, { join: [], mayBootstrap: false });
-  await expect(node.result).rejects.toMatchObject({ code: 'BOOTSTRAP_REFUSED' });
-  expect(node.dataDir.identity).toBeUndefined();
 });

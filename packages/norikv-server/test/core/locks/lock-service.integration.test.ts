@@ -2,6 +2,7 @@
 import { noopMeter } from 'nori-observe';
 import { loadKeyHasher } from 'norikv-protocol';
 import { expect, onTestFinished, test } from 'vitest';
+import { InitRequests } from '../../../src/core/cluster/init-requests.js';
 import { ForwardedRequestHandler } from '../../../src/core/forwarding/forwarded-request-handler.js';
 import { RequestForwarder } from '../../../src/core/forwarding/request-forwarder.js';
 import { Router } from '../../../src/core/requests/router.js';
@@ -33,7 +34,9 @@ const start = async (holderTtlMs?: number) => {
   await cluster.start(...IDS);
   const { clock } = cluster;
   const router = new Router(await loadKeyHasher(), evenRanges(SHARD_COUNT, 1));
-  const services = IDS.map(() => new KvService({ clock, status: unused, cluster: unused }));
+  const services = IDS.map(
+    () => new KvService({ clock, init: new InitRequests(clock), status: unused, cluster: unused }),
+  );
   const nodes = IDS.map((nodeId, at) => {
     const { store } = cluster.node(nodeId);
     const peers: GroupPeers = {

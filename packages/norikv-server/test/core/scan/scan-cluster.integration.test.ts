@@ -3,6 +3,7 @@
 import { Lsm } from 'nori-lsm';
 import { loadKeyHasher } from 'norikv-protocol';
 import { afterEach, describe, expect, test, vi } from 'vitest';
+import { InitRequests } from '../../../src/core/cluster/init-requests.js';
 import { Sweeper } from '../../../src/core/expiry/sweeper.js';
 import { Router } from '../../../src/core/requests/router.js';
 import { serveReadIndexes } from '../../../src/core/scan/read-index-server.js';
@@ -71,7 +72,9 @@ const start = async (nodeCount: number, isSweeping = true, { workers = 1, gather
   const unused = (): never => {
     throw new Error('not part of this test');
   };
-  const services = new Map(nodeIds.map((id) => [id, new KvService({ clock, status: unused, cluster: unused })]));
+  const services = new Map(
+    nodeIds.map((id) => [id, new KvService({ clock, init: new InitRequests(clock), status: unused, cluster: unused })]),
+  );
   for (const [nodeId, service] of services)
     service.open({
       ...contextOf(nodeId),

@@ -31,7 +31,7 @@ const noticeOf = ({ id, state }: SimNode): BootstrapNotice => ({
   isFormed: state.isFormed,
 });
 
-const SETTINGS: BootstrapSettings = { expect: 2, initialMembers: [], mayBootstrap: true, isNamed: true };
+const SETTINGS: BootstrapSettings = { expect: 2, initialMembers: [], isRequested: true, isNamed: true };
 
 const sightingOf = ({ nodeId, clusterId, isFormed }: BootstrapNotice): ClusterSighting => ({
   nodeId,
@@ -233,7 +233,7 @@ describe('a blank node', () => {
     nextStep(nodeId, BLANK, survey, { ...SETTINGS, ...settings }, () => 'new');
 
   test('joins the cluster of a node in --join, whatever its settings', () => {
-    const settings = { mayBootstrap: false, initialMembers: ['z'] };
+    const settings = { isRequested: false, initialMembers: ['z'] };
     expect(step('a', surveyOf([member('b', 'x')], [], ['c:1']), settings)).toEqual({ type: 'join', clusterId: 'x' });
   });
 
@@ -251,7 +251,8 @@ describe('a blank node', () => {
       { initialMembers: ['a', 'B'] },
       'also lists B, but not b',
     ],
-    ['--bootstrap is never', surveyOf([notice('b')]), { mayBootstrap: false }, '--bootstrap is never'],
+    ['nobody has run norikv init', surveyOf([notice('b')]), { isRequested: false }, 'norikv init'],
+    ['only a stored proposal is left', surveyOf([notice('b', 'x', AB)]), { isRequested: false }, 'norikv init'],
     ['it sees more nodes than expected', surveyOf([notice('b'), notice('c')]), {}, 'with --initial-members'],
     ['an address does not respond', surveyOf([notice('b')], [], ['c:1']), {}, 'no response from c:1'],
     ['gossip shows a member elsewhere', surveyOf([notice('b')], [member('c', 'x')]), {}, 'cluster x (node c'],
@@ -292,11 +293,11 @@ describe('a node that has accepted a proposal', () => {
     expect(step(surveyOf([agreeing]))).toEqual({ type: 'form', proposal: accepted });
     expect(step(surveyOf([agreeing], [member('c', 'y')]))).toMatchObject(waiting('cluster y'));
     expect(step(surveyOf([agreeing], [], ['c:1']))).toMatchObject(waiting('c:1'));
-    expect(step(surveyOf([agreeing]), { mayBootstrap: false })).toMatchObject(waiting('never'));
+    expect(step(surveyOf([agreeing]), { isRequested: false })).toMatchObject(waiting('norikv init'));
   });
 
   test('follows a member that has completed it', () => {
     const survey = surveyOf([member('a', 'x')], [], ['c:1']);
-    expect(step(survey, { mayBootstrap: false })).toEqual({ type: 'form', proposal: accepted });
+    expect(step(survey, { isRequested: false })).toEqual({ type: 'form', proposal: accepted });
   });
 });

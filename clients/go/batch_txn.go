@@ -54,7 +54,7 @@ func (c *Client) writeAsTxn(ctx context.Context, rows []row) ([]Result, error) {
 		return nil, invalid("The batch has %d writes and conditions; the limit with several hash tags or KeepTTL is %d",
 			count, txnOperationsMax)
 	}
-	result, err := c.Txn(ctx).If(checks...).Get(replaced...).Then(last.list...).Commit()
+	result, err := c.Txn(ctx).If(checks...).Get(replaced...).Then(last.list...).commit()
 	if err != nil {
 		return nil, err
 	}

@@ -109,8 +109,9 @@ type core struct {
 	snapshots sync.Map
 	// latestConflict is that of any call of Transact.
 	latestConflict atomic.Pointer[contention]
-	// transactCount is the number of running calls of Transact.
-	transactCount atomic.Int64
+	// number identifies the client on a stack, and functionCount counts its running functions (own_calls.go).
+	number        uint64
+	functionCount atomic.Int64
 	// lifetime is the parent of locks and watches. It is cancelled with the cause errClosed.
 	lifetime    context.Context
 	endLifetime context.CancelCauseFunc
@@ -201,6 +202,7 @@ func startCore(
 	running, stop := context.WithCancel(context.Background())
 	decided := make(chan struct{})
 	c := &core{
+		number:    uint64(clientCount.Add(1)),
 		timeout:   timeout,
 		security:  security,
 		running:   running,

@@ -40,6 +40,9 @@ func (c *Client) DeleteRange(ctx context.Context, keys Range) (int64, error) {
 }
 
 func (c *Client) deleteKeys(ctx context.Context, method string, keys Range) (int64, error) {
+	if err := c.checkCaller(ctx); err != nil {
+		return 0, err
+	}
 	s, err := newScan(keys, nil)
 	if err != nil {
 		return 0, err
@@ -68,10 +71,7 @@ func (c *Client) deleteEach(ctx context.Context, entries []*norikvpb.ScanEntry) 
 	for i, entry := range entries {
 		rows[i] = row{kind: kindDelete, key: string(entry.Key)}
 	}
-	own := c.trackRows(ctx, rows)
-	deletes := c.runEach(ctx, rows, operation{})
-	own.end(func(at int) (bool, error) { return deletes[at].outcome(0) })
-	for _, o := range deletes {
+	for _, o := range c.runEach(ctx, rows, operation{}) {
 		switch {
 		case o.failure == nil && o.rows[0].found:
 			existed++

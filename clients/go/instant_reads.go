@@ -81,7 +81,7 @@ func (c *Client) scanNewSnapshot(
 ) (wasOpen bool, err error) {
 	var snapshot *Snapshot
 	var stop context.CancelFunc
-	since, request := writeClock.Load(), s.request
+	request := s.request
 	first := func() (*norikvpb.ScanResponse, error) {
 		request.OpenSnapshot, request.LimitIsTotal = true, s.keys.Limit > 0 && int(request.Limit) == s.keys.Limit
 		page, err := c.fetchPage(ctx, request)
@@ -101,23 +101,18 @@ func (c *Client) scanNewSnapshot(
 			stop()
 		}
 	}()
-	err = s.run(take, func() (page *norikvpb.ScanResponse, err error) {
+	err = s.run(take, func() (*norikvpb.ScanResponse, error) {
 		switch {
 		case len(request.Token) == 0:
-			page, err = first()
+			return first()
 		case snapshot == nil:
 			return nil, &Error{Code: ErrInternal, Message: "The node has opened no snapshot"}
 		case s.lastKey == "":
 			limited, cancel := restarts.limit(ctx, c)
 			defer cancel()
-			page, err = snapshot.fetchPage(limited, request)
-		default:
-			page, err = snapshot.fetchPage(ctx, request)
+			return snapshot.fetchPage(limited, request)
 		}
-		if err == nil {
-			c.trackPage(ctx, since, s, page)
-		}
-		return page, err
+		return snapshot.fetchPage(ctx, request)
 	})
 	return snapshot != nil, err
 }
@@ -142,7 +137,7 @@ func (s *scan) lost(err error) error {
 func (c *Client) getInstant(ctx context.Context, keys []string, level norikvpb.Consistency) ([]ReadResult, error) {
 	deadline := c.deadlineOf(ctx)
 	if len(keys) <= txnOperationsMax {
-		result, err := c.txnAt(ctx, level).Get(keys...).Commit()
+		result, err := c.txnAt(ctx, level).Get(keys...).commit()
 		// The keys are valid, so a refusal means that their values are too large for one response.
 		if !errors.Is(err, ErrInvalidArgument) {
 			return result.Reads, err

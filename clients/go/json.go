@@ -58,6 +58,9 @@ func PutJSON(key string, value any, options ...PutOption) Operation {
 
 // PutJSON is like [Client.Put], but encodes the value as [PutJSON] does.
 func (c *Client) PutJSON(ctx context.Context, key string, value any, options ...PutOption) (Version, error) {
+	if err := c.checkCaller(ctx); err != nil {
+		return Version{}, err
+	}
 	return c.put(ctx, PutJSON(key, value, options...))
 }
 

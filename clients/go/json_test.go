@@ -14,6 +14,10 @@ import (
 
 func entryOf(text string) Entry { return Entry{Key: "k", Value: []byte(text)} }
 
+func offlineTx(runs *reruns) *Tx {
+	return &Tx{client: &Client{core: new(core)}, runs: runs, scope: new(scope)}
+}
+
 func TestAnAnyGetsANumberOnlyIfAFloatWouldChangeItsDigits(t *testing.T) {
 	type inner struct{ Value any }
 	type record struct {
@@ -128,7 +132,7 @@ func TestARerunDecodesIntoWhatTheFirstRunFound(t *testing.T) {
 			runs := new(reruns)
 			var got *record
 			for _, text := range []string{aborted, aborted, final} {
-				(&Tx{runs: runs}).run(func(tx *Tx) error {
+				offlineTx(runs).run(func(tx *Tx) error {
 					tx.Put("k", []byte(text))
 					got = targetOf()
 					decode(tx, got)
@@ -146,7 +150,7 @@ func TestARerunKeepsAFieldThatTheFunctionHasSetAgain(t *testing.T) {
 	var got struct{ ID, Note string }
 	runs := new(reruns)
 	for _, run := range [][2]string{{"first", `{"Note": "old"}`}, {"second", `{}`}} {
-		(&Tx{runs: runs}).run(func(tx *Tx) error {
+		offlineTx(runs).run(func(tx *Tx) error {
 			tx.Put("k", []byte(run[1]))
 			got.ID = run[0]
 			return tx.GetJSON("k", &got)
@@ -158,7 +162,7 @@ func TestARerunKeepsAFieldThatTheFunctionHasSetAgain(t *testing.T) {
 }
 
 func TestOneRunDecodesLikeTheJSONPackage(t *testing.T) {
-	(&Tx{runs: new(reruns)}).run(func(tx *Tx) error {
+	offlineTx(new(reruns)).run(func(tx *Tx) error {
 		tx.Delete("absent")
 		tx.Put("base", []byte(`{"a": 1}`))
 		tx.Put("override", []byte(`{"b": 2}`))

@@ -57,6 +57,9 @@ func (o claimOutcome) mayBeQueued() bool { return o.ticket != 0 || errors.Is(o.e
 
 // run calls acquire, which is attempt or wait, and cleans up after it.
 func (w *waiter) run(ctx context.Context, acquire func(context.Context) (*Lock, error)) (lock *Lock, err error) {
+	if err := w.client.checkCaller(ctx); err != nil {
+		return nil, err
+	}
 	locks := &w.client.locks
 	if w.session, err = locks.join(w); err != nil {
 		return nil, err
@@ -69,8 +72,6 @@ func (w *waiter) run(ctx context.Context, acquire func(context.Context) (*Lock, 
 	locks.setTicket(w, 0)
 	if err == nil {
 		locks.finish(w)
-		// The claim was sent from another goroutine, or through the session's client.
-		w.client.trackRows(ctx, []row{{key: w.key}}).end(func(int) (bool, error) { return true, nil })
 		return lock, nil
 	}
 	go func() {
@@ -191,7 +192,7 @@ func (w *waiter) claim(ctx context.Context, via *Client, value []byte, request *
 	defer cancel()
 	txn := via.Txn(ctx).If(Absent(w.key)).Then(Put(w.key, orEmpty(value), TTL(w.ttl)))
 	txn.request.Lock = request
-	result, err := txn.Commit()
+	result, err := txn.commit()
 	return claimOutcome{result, txn.ticket, sent, err}
 }
 

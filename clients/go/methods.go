@@ -10,8 +10,6 @@ import (
 	"time"
 
 	"google.golang.org/protobuf/proto"
-
-	"github.com/norikv/norikv/clients/go/norikvpb"
 )
 
 const (
@@ -62,6 +60,9 @@ type Result struct {
 
 // Put writes a value and returns its version. It refuses nil; an empty value is []byte{}.
 func (c *Client) Put(ctx context.Context, key string, value []byte, options ...PutOption) (Version, error) {
+	if err := c.checkCaller(ctx); err != nil {
+		return Version{}, err
+	}
 	return c.put(ctx, putOf(key, value, options))
 }
 
@@ -75,6 +76,9 @@ func (c *Client) put(ctx context.Context, put Operation) (Version, error) {
 
 // Delete deletes a key. A missing key is not an error: see [Result.Deleted].
 func (c *Client) Delete(ctx context.Context, key string, options ...DeleteOption) (Result, error) {
+	if err := c.checkCaller(ctx); err != nil {
+		return Result{}, err
+	}
 	return c.write(ctx, Delete(key, options...))
 }
 
@@ -84,21 +88,11 @@ func (c *Client) write(ctx context.Context, write Operation) (Result, error) {
 	}
 	s := c.newSingle(write.row)
 	defer c.free(s)
-	own := c.trackRows(ctx, s.row[:])
 	c.run(ctx, s.call)
-	own.end(s.operation.outcome)
 	if s.operation.failure != nil {
 		return Result{}, s.operation.namedFailure()
 	}
 	return s.row[0].result(), nil
-}
-
-// outcome reports whether a row of an ended put, delete or atomic batch has changed its key.
-func (o *operation) outcome(at int) (bool, error) {
-	if o.failure != nil {
-		return false, o.failure
-	}
-	return o.rows[at].kind == kindPut || o.rows[at].found, nil
 }
 
 func (r *row) result() Result {
@@ -107,24 +101,10 @@ func (r *row) result() Result {
 
 // Get reads a key. It returns [ErrNotFound] if the key does not exist.
 func (c *Client) Get(ctx context.Context, key string, options ...ReadOption) (Entry, error) {
-	since := writeClock.Load()
-	entry, err := c.get(ctx, key, options)
-	if err == nil || err == errNotFound {
-		c.trackReads(ctx, since, func() []clientRead {
-			if isStale(options) {
-				return nil
-			}
-			return []clientRead{{key: key, version: entry.Version}}
-		})
+	if err := c.checkCaller(ctx); err != nil {
+		return Entry{}, err
 	}
-	return entry, err
-}
-
-// isStale takes valid options.
-func isStale(options []ReadOption) bool {
-	var read operation
-	_ = read.applyGetOptions(options)
-	return read.consistency == norikvpb.Consistency_CONSISTENCY_STALE_OK
+	return c.get(ctx, key, options)
 }
 
 // get is a Get that the client makes for itself.
@@ -151,30 +131,20 @@ func (c *Client) get(ctx context.Context, key string, options []ReadOption) (Ent
 // GetMany reads many keys at one instant, or with [NoSnapshot] or [Stale] each separately. Missing keys are absent from
 // the map.
 func (c *Client) GetMany(ctx context.Context, keys []string, options ...ReadOption) (map[string]Entry, error) {
+	if err := c.checkCaller(ctx); err != nil {
+		return nil, err
+	}
 	var read operation
 	if err := cmp.Or(read.applyGetManyOptions(options), checkKeys(keys)); err != nil {
 		return nil, err
 	}
-	stale, since := read.consistency == norikvpb.Consistency_CONSISTENCY_STALE_OK, writeClock.Load()
-	var found map[string]Entry
-	var err error
-	switch {
+	switch stale := read.mayBeStale(); {
 	case stale && read.inSnapshot:
-		err = errStaleView
+		return nil, errStaleView
 	case stale || read.noSnapshot || len(keys) <= 1:
-		found, err = c.getEach(ctx, keys, read)
-	default:
-		found, err = foundEntries(c.getInstant(ctx, keys, read.txnLevel()))
+		return c.getEach(ctx, keys, read)
 	}
-	if err == nil && !stale {
-		c.trackReads(ctx, since, func() (reads []clientRead) {
-			for _, key := range keys {
-				reads = append(reads, clientRead{key: key, version: found[key].Version})
-			}
-			return reads
-		})
-	}
-	return found, err
+	return foundEntries(c.getInstant(ctx, keys, read.txnLevel()))
 }
 
 func (c *Client) getEach(ctx context.Context, keys []string, like operation) (map[string]Entry, error) {
@@ -202,10 +172,6 @@ type Operation struct {
 	by       int64
 	min, max *int64
 	err      error
-	// In a Tx: the value of writeClock at the latest put or delete of the key.
-	replacedAt int64
-	// changedAt is that of its first put, delete or increment of the key.
-	changedAt int64
 }
 
 // Put returns a put for [Txn.Then], [Client.Atomic] or [Client.Batch]. It refuses a nil value. It copies the value,
@@ -254,6 +220,9 @@ func Delete(key string, options ...DeleteOption) Operation {
 
 // Atomic applies all operations or none. Conditions are evaluated against the state before the batch.
 func (c *Client) Atomic(ctx context.Context, operations ...Operation) ([]Result, error) {
+	if err := c.checkCaller(ctx); err != nil {
+		return nil, err
+	}
 	rows, err := rowsOf(operations)
 	if err != nil {
 		return nil, err
@@ -271,9 +240,7 @@ func (c *Client) Atomic(ctx context.Context, operations ...Operation) ([]Result,
 			len(rows), o.bytes(), atomicRowsMax)
 	}
 	k.operations = []*operation{o}
-	own := c.trackRows(ctx, rows)
 	c.run(ctx, k)
-	own.end(o.outcome)
 	if o.failure != nil {
 		return nil, o.namedFailure()
 	}
@@ -289,6 +256,9 @@ func (c *Client) Atomic(ctx context.Context, operations ...Operation) ([]Result,
 // Batch applies operations independently and in any order. If any fails, the returned error describes the first
 // failure, and others may have been applied: [Result.Err] has the error of each operation.
 func (c *Client) Batch(ctx context.Context, operations ...Operation) ([]Result, error) {
+	if err := c.checkCaller(ctx); err != nil {
+		return nil, err
+	}
 	rows, err := rowsOf(operations)
 	if err != nil {
 		return nil, err
@@ -320,7 +290,6 @@ func (c *Client) writeEach(ctx context.Context, rows []row) []Result {
 	if slices.ContainsFunc(rows, keepsTTL) {
 		plain = slices.DeleteFunc(slices.Clone(rows), keepsTTL)
 	}
-	own := c.trackRows(ctx, rows)
 	var txns sync.WaitGroup
 	positions := make([]int, 0, len(plain))
 	for i := range rows {
@@ -338,7 +307,6 @@ func (c *Client) writeEach(ctx context.Context, rows []row) []Result {
 		}
 	}
 	txns.Wait()
-	own.end(func(at int) (bool, error) { return rows[at].kind == kindPut || results[at].Deleted, results[at].Err })
 	return results
 }
 

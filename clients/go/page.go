@@ -36,6 +36,9 @@ type Page struct {
 // A cursor does not expire, and cannot select keys outside the range, so it may come from an untrusted caller. One that
 // is damaged, or from another prefix or direction, is an [ErrInvalidArgument].
 func (c *Client) Page(ctx context.Context, keys Range, cursor string, options ...ReadOption) (Page, error) {
+	if err := c.checkCaller(ctx); err != nil {
+		return Page{}, err
+	}
 	return pageIn(ctx, c, keys, cursor, options)
 }
 

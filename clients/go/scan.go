@@ -93,12 +93,23 @@ func successorOf(prefix string) string {
 //		fmt.Println(entry.Key)
 //	}
 func (c *Client) Scan(ctx context.Context, keys Range, options ...ReadOption) iter.Seq2[Entry, error] {
-	return scanIn(ctx, c, keys, options)
+	// A function may make the call, or run the loop.
+	refusal := c.checkCaller(ctx)
+	return func(yield func(Entry, error) bool) {
+		if err := cmp.Or(refusal, c.checkCaller(ctx)); err != nil {
+			yield(Entry{}, err)
+			return
+		}
+		scanIn(ctx, c, keys, options)(yield)
+	}
 }
 
 // Count returns the number of keys in a range, up to its Limit, without reading values. Like [Client.Scan], it reads
 // at one instant. It starts again if it loses that.
 func (c *Client) Count(ctx context.Context, keys Range, options ...ReadOption) (int64, error) {
+	if err := c.checkCaller(ctx); err != nil {
+		return 0, err
+	}
 	return countIn(ctx, c, keys, options)
 }
 
@@ -160,26 +171,7 @@ func (c *Client) runScan(ctx context.Context, s *scan, take pageFunc) error {
 }
 
 func (c *Client) scanCurrent(ctx context.Context, s *scan, take pageFunc) error {
-	return s.run(take, func() (*norikvpb.ScanResponse, error) {
-		since := writeClock.Load()
-		page, err := c.fetchPage(ctx, s.request)
-		if err == nil {
-			c.trackPage(ctx, since, s, page)
-		}
-		return page, err
-	})
-}
-
-func (c *Client) trackPage(ctx context.Context, since int64, s *scan, page *norikvpb.ScanResponse) {
-	if s.isStale() || s.request.KeysOnly || s.request.CountOnly {
-		return
-	}
-	c.trackReads(ctx, since, func() (reads []clientRead) {
-		for _, entry := range page.Entries {
-			reads = append(reads, clientRead{key: string(entry.Key), version: versionOf(entry.Version)})
-		}
-		return reads
-	})
+	return s.run(take, func() (*norikvpb.ScanResponse, error) { return c.fetchPage(ctx, s.request) })
 }
 
 func (c *Client) fetchPage(ctx context.Context, request *norikvpb.ScanRequest) (*norikvpb.ScanResponse, error) {

@@ -60,6 +60,9 @@ func (c *Client) SnapshotPrefix(ctx context.Context, prefix string, options ...R
 }
 
 func (c *Client) snapshotWith(ctx context.Context, prefix string, options []ReadOption) (*Snapshot, error) {
+	if err := c.checkCaller(ctx); err != nil {
+		return nil, err
+	}
 	level, err := txnLevelOf(options)
 	if err != nil {
 		return nil, err

@@ -1,13 +1,11 @@
 package norikv
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"math/rand/v2"
 	"reflect"
-	"slices"
 	"sync"
 	"time"
 
@@ -39,11 +37,8 @@ type contention struct {
 // [Tx.Context]. It commits at most once, and repeats nothing after [ErrOutcomeUnknown]. A commit has up to 1,000 keys
 // read, pages scanned, checks and writes in all.
 //
-// Read through tx: a read through the client is protected only if work then puts or deletes that key. One
-// between two writes of its key through tx would lose an update, and is an [ErrInvalidArgument].
-//
-// Write through tx. If work changes what it has read through the client instead, each run applies that write again and
-// conflicts with it, so the second such conflict is an [ErrInvalidArgument].
+// Read and write through tx. While work runs, any call of this client is an [ErrInvalidArgument] if it is made on the
+// goroutine of work, or with [Tx.Context]. For a deliberate call, see [Outside].
 func (c *Client) Transact(ctx context.Context, work func(tx *Tx) error) error {
 	return c.TransactWithOptions(ctx, work)
 }
@@ -115,11 +110,10 @@ func (c *Client) TransactWithOptions(ctx context.Context, work func(tx *Tx) erro
 	if work == nil {
 		return errNilFunction
 	}
-	const remedy = "Write through tx, and pass tx to helpers instead of nesting Transact"
-	call := &transactCall{reruns: newReruns(ctx, c.core, "transaction", remedy)}
-	defer call.end()
-	c.transactCount.Add(1)
-	defer c.transactCount.Add(-1)
+	if err := c.checkCaller(ctx); err != nil {
+		return err
+	}
+	call := &transactCall{reruns: &reruns{subject: "transaction"}}
 	for _, option := range options {
 		if option == nil {
 			return errNilOption
@@ -135,7 +129,6 @@ func (c *Client) TransactWithOptions(ctx context.Context, work func(tx *Tx) erro
 	deadline := c.deadlineOf(ctx)
 	ctx, cancel := context.WithDeadline(ctx, deadline)
 	defer cancel()
-	functionCtx := context.WithValue(ctx, rerunsKey{}, call.reruns)
 	// A commit that the deadline interrupts has an unknown outcome, so none starts with less than reserve left.
 	reserve, reserveMax := time.Duration(0), time.Until(deadline)/4
 	var contended string
@@ -146,8 +139,9 @@ func (c *Client) TransactWithOptions(ctx context.Context, work func(tx *Tx) erro
 		if c.lifetime.Err() != nil {
 			return errClosed
 		}
-		tx := &Tx{client: c, ctx: ctx, functionCtx: functionCtx, runs: call.reruns, opening: make(chan struct{}, 1)}
+		tx := &Tx{client: c, ctx: ctx, scope: newScope(ctx), runs: call.reruns, opening: make(chan struct{}, 1)}
 		tx.number, tx.queueKey, tx.level = uint32(call.conflicts+1), contended, level
+		tx.functionCtx = context.WithValue(ctx, scopeKey{}, tx.scope)
 		err := tx.run(work)
 		failure := tx.failure
 		var written []WriteResult
@@ -161,9 +155,6 @@ func (c *Client) TransactWithOptions(ctx context.Context, work func(tx *Tx) erro
 		}
 		if err == nil {
 			err = failure
-		}
-		if err == nil {
-			tx.reportReads()
 		}
 		if err == nil && call.versions != nil {
 			*call.versions = make(map[string]Version, len(written))
@@ -181,7 +172,7 @@ func (c *Client) TransactWithOptions(ctx context.Context, work func(tx *Tx) erro
 		}
 		call.conflict, contended = messageOf(failure), tx.contended
 		c.latestConflict.Store(&contention{contended, time.Now()})
-		if err := call.countConflict(call.conflict, tx.hasRead); err != nil {
+		if err := call.countConflict(call.conflict); err != nil {
 			return err
 		}
 		if doublings := call.conflicts - immediateReruns; doublings > 0 {
@@ -213,7 +204,8 @@ func (call *transactCall) givenUp(cause error, lastRequest string) *Error {
 type Tx struct {
 	client *Client
 	runs   *reruns
-	// Writes with functionCtx count as the function's own. The commit, which uses ctx, does not.
+	scope  *scope
+	// functionCtx is ctx with the scope.
 	ctx, functionCtx context.Context
 	// opening holds a token while a request may open the view. It guards view, which never changes once it is set.
 	opening chan struct{}
@@ -239,11 +231,9 @@ type Tx struct {
 	touched []string
 	// isWrittenSinceCheck has the checked keys, and whether a put, delete or increment follows the latest check.
 	isWrittenSinceCheck map[string]bool
-	// rejection is the first check or increment that has failed against the function's own writes, or a lost update.
+	// rejection is the first check or increment that has failed against the function's own writes.
 	rejection *Error
-	// isInFailedRead reports whether the request that has failed the run asked for a key.
-	isInFailedRead func(key string) bool
-	// contended names the key or range of that request, or of the commit's conflict.
+	// contended names the key or range of the request that has failed the run, or of the commit's conflict.
 	contended string
 }
 
@@ -276,8 +266,8 @@ func (k *keyed[T]) set(key string, element T) {
 	k.positions[key], k.list = len(k.list), append(k.list, element)
 }
 
-// Context returns the context of the Transact call, with the deadline of the transaction. On other goroutines, it also
-// identifies the function's writes through the client.
+// Context returns the context of the Transact call, with the deadline of the transaction. While the function runs, its
+// client refuses calls with this context, also on other goroutines.
 func (tx *Tx) Context() context.Context { return tx.functionCtx }
 
 func (tx *Tx) run(work func(*Tx) error) (err error) {
@@ -296,7 +286,7 @@ func (tx *Tx) run(work func(*Tx) error) (err error) {
 			_ = recover()
 		}
 	}()
-	tx.runs.call(func() { err = work(tx) })
+	tx.runs.call(tx.client.core, tx.scope, func() { err = work(tx) })
 	return err
 }
 
@@ -314,50 +304,23 @@ func (tx *Tx) use(access func() error) error {
 	return access()
 }
 
-// hasRead reports whether a write since the first read makes the ended run conflict. A touch keeps the version.
-func (tx *Tx) hasRead(write writtenKey) bool {
-	if _, wasRead := tx.reads.get(write.key); wasRead && !write.isTouch {
-		return true
-	}
-	return (tx.isInFailedRead != nil && tx.isInFailedRead(write.key)) ||
-		slices.ContainsFunc(tx.pages, func(page coveredPage) bool { return isCovered(page.covered, write.key) })
-}
-
-// reportReads attributes the keys that the run has got and not written to the function that has made this call.
-func (tx *Tx) reportReads() {
-	// The count includes this call.
-	if len(tx.reads.list) > 0 && tx.client.transactCount.Load() > 1 {
-		if reads := readsOf(tx.reads.list, tx.writes.has); len(reads) > 0 {
-			tx.client.trackReads(tx.ctx, tx.runs.readFrom.Load(), func() []clientRead { return reads })
-		}
-	}
-}
-
 func (tx *Tx) commit() ([]WriteResult, error) {
-	throughClient, lost := tx.runs.checkReads(&tx.writes)
-	tx.rejection = cmp.Or(tx.rejection, lost)
-	var added []Check
-	for _, read := range throughClient {
-		if seen, ok := tx.reads.get(read.key); !ok || seen.Version != read.version {
-			added = append(added, read.check())
-		}
-	}
-	keys := len(tx.reads.list) + len(added) + len(tx.checks) + len(tx.touched)
+	keys := len(tx.reads.list) + len(tx.checks) + len(tx.touched)
 	if keys+len(tx.pages)+len(tx.writes.list) > txnOperationsMax {
 		return nil, invalid("The transaction has %d keys read or checked, %d pages scanned and %d writes; the limit "+
 			"is %d in all. %s", keys, len(tx.pages), len(tx.writes.list), txnOperationsMax, tx.runs.outcome())
 	}
 	if tx.rejection != nil {
-		if _, err := tx.submit(added, nil); err != nil {
+		if _, err := tx.submit(nil); err != nil {
 			return nil, err
 		}
 		message := tx.rejection.Message + ". " + tx.runs.outcome()
 		return nil, &Error{Code: tx.rejection.Code, Message: message, Key: tx.rejection.Key}
 	}
-	return tx.submit(added, tx.writes.list)
+	return tx.submit(tx.writes.list)
 }
 
-func (tx *Tx) submit(added []Check, writes []Operation) ([]WriteResult, error) {
+func (tx *Tx) submit(writes []Operation) ([]WriteResult, error) {
 	txn := tx.client.txnAt(tx.ctx, tx.level).Then(writes...)
 	for _, read := range tx.reads.list {
 		if read.Found {
@@ -366,7 +329,6 @@ func (tx *Tx) submit(added []Check, writes []Operation) ([]WriteResult, error) {
 			txn.If(Absent(read.Key))
 		}
 	}
-	txn.If(added...)
 	// The function's own checks are last: one that stems from an outdated read must cause a rerun, not an error.
 	txn.If(tx.checks...)
 	for _, key := range tx.touched {
@@ -376,17 +338,17 @@ func (tx *Tx) submit(added []Check, writes []Operation) ([]WriteResult, error) {
 	for _, page := range tx.pages {
 		txn.request.Unchanged = append(txn.request.Unchanged, page.covered)
 	}
-	result, err := txn.Commit()
+	result, err := txn.commit()
 	if err != nil || result.Succeeded {
 		return result.Writes, err
 	}
-	return nil, tx.explain(txn, result.Failure, len(tx.reads.list)+len(added))
+	return nil, tx.explain(txn, result.Failure)
 }
 
-// explain describes the rejection of txn, whose first readCount checks stem from reads.
-func (tx *Tx) explain(txn *Txn, failure TxnFailure, readCount int) error {
+// explain describes the rejection of txn, whose first checks stem from reads.
+func (tx *Tx) explain(txn *Txn, failure TxnFailure) error {
 	code, format := ErrVersionMismatch, "The check of key %s does not hold. %s"
-	switch own := failure.Index - readCount; {
+	switch own := failure.Index - len(tx.reads.list); {
 	case failure.Reason == reasonChanged:
 		tx.contended = tx.pages[failure.Index].hint
 		return &Error{Code: ErrConflict, Message: "Conflict on " + tx.pages[failure.Index].keys.text() +

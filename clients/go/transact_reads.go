@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"iter"
-	"slices"
 	"strings"
 
 	"github.com/norikv/norikv/clients/go/norikvpb"
@@ -113,7 +112,7 @@ func (tx *Tx) read(keys []string) ([]ReadResult, error) {
 	})
 	if err == nil && len(missing) > 0 {
 		var fetched []ReadResult
-		err = tx.fetch(missing[0], func(key string) bool { return slices.Contains(missing, key) }, func() (err error) {
+		err = tx.fetch(missing[0], func() (err error) {
 			fetched, err = readInParts(missing, tx.send)
 			return namingConflict(err, func() string { return keysText(missing) })
 		}, func() {
@@ -142,7 +141,7 @@ func (tx *Tx) own(results []ReadResult) {
 }
 
 // fetch calls request without the lock, and then record with it. An error of request fails the run.
-func (tx *Tx) fetch(hint string, asksFor func(key string) bool, request func() error, record func()) error {
+func (tx *Tx) fetch(hint string, request func() error, record func()) error {
 	if err := tx.use(func() error { tx.inFlight++; return nil }); err != nil {
 		return err
 	}
@@ -152,7 +151,7 @@ func (tx *Tx) fetch(hint string, asksFor func(key string) bool, request func() e
 		if tx.failure = err; err == nil {
 			record()
 		} else {
-			tx.isInFailedRead, tx.contended = asksFor, hint
+			tx.contended = hint
 		}
 		return err
 	})
@@ -175,7 +174,6 @@ func (tx *Tx) sendUnlessOpen(request *norikvpb.TxnRequest, onlyToOpen bool) (*no
 		return tx.client.sendToView(tx.ctx, request)
 	}
 	defer func() { <-tx.opening }()
-	tx.runs.startReading()
 	request.OpenView = norikvpb.ViewKind_VIEW_KIND_TRANSACTION
 	request.Run, request.Contended = tx.number, bytesOf(tx.queueKey)
 	response, err := tx.client.sendToView(tx.ctx, request)
@@ -201,7 +199,7 @@ func (tx *Tx) runScan(ctx context.Context, s *scan, take pageFunc) error {
 	hint := cmp.Or(s.keys.Prefix, string(s.request.Start))
 	return s.run(take, func() (page *norikvpb.ScanResponse, err error) {
 		own.widenRequest()
-		err = tx.fetch(hint, func(key string) bool { return isInScan(s.request, key) }, func() (err error) {
+		err = tx.fetch(hint, func() (err error) {
 			page, err = tx.fetchPage(ctx, s, hint)
 			return namingConflict(err, s.keys.text)
 		}, func() {

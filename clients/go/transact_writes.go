@@ -96,12 +96,6 @@ func (tx *Tx) buffer(write Operation) error {
 			tx.touched = append(tx.touched, key)
 		}
 	}
-	if merged.changedAt = first.changedAt; !hasFirst || first.row.kind == kindTouch {
-		merged.changedAt = writeClock.Load()
-	}
-	if merged.replacedAt = first.replacedAt; write.row.isPutOrDelete() {
-		merged.replacedAt = writeClock.Load()
-	}
 	if _, isChecked := tx.isWrittenSinceCheck[key]; isChecked && write.row.kind != kindTouch {
 		tx.isWrittenSinceCheck[key] = true
 	}

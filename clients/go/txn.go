@@ -3,7 +3,6 @@ package norikv
 import (
 	"cmp"
 	"context"
-	"slices"
 	"time"
 
 	"github.com/norikv/norikv/clients/go/norikvpb"
@@ -201,6 +200,14 @@ func (t *Txn) reject(part string, index int, err error) {
 //
 // The client's retries apply the transaction at most once. Calling Commit again runs it again.
 func (t *Txn) Commit() (TxnResult, error) {
+	if err := t.client.checkCaller(t.ctx); err != nil {
+		return TxnResult{}, err
+	}
+	return t.commit()
+}
+
+// commit is a Commit that the client makes for itself.
+func (t *Txn) commit() (TxnResult, error) {
 	request := &t.request
 	t.counterExpiry = time.Time{}
 	switch count := len(request.Checks) + len(request.Reads) + len(request.Writes); {
@@ -215,25 +222,11 @@ func (t *Txn) Commit() (TxnResult, error) {
 	if len(request.Writes) == 0 {
 		return t.send(kindReadOnlyTxn)
 	}
-	own := t.client.trackWrite(t.ctx, t.writtenKeys)
-	result, err := t.send(kindTxn)
-	own.end(func(at int) (bool, error) {
-		isDelete := request.Writes[at].Kind == norikvpb.TxnWrite_KIND_DELETE
-		return result.Succeeded && (!isDelete || result.Writes[at].Deleted), err
-	})
-	return result, err
-}
-
-func (t *Txn) writtenKeys() []writtenKey {
-	keys := make([]writtenKey, len(t.request.Writes))
-	for i, write := range t.request.Writes {
-		keys[i] = writtenKey{string(write.Key), write.Kind == norikvpb.TxnWrite_KIND_TOUCH}
-	}
-	return keys
+	return t.send(kindTxn)
 }
 
 func (t *Txn) send(kind byte) (TxnResult, error) {
-	response, since := new(norikvpb.TxnResponse), writeClock.Load()
+	response := new(norikvpb.TxnResponse)
 	if err := t.client.exchange(t.ctx, kind, t.homeKey(), demands{wait: waitOf(t.request.Lock)}, &t.request, response); err != nil {
 		return TxnResult{}, err
 	}
@@ -241,16 +234,7 @@ func (t *Txn) send(kind byte) (TxnResult, error) {
 		t.ticket = response.Failure.Ticket
 		return t.rejection(response.Failure)
 	}
-	result, err := t.success(response)
-	if len(result.Reads) > 0 {
-		t.client.trackReads(t.ctx, since, func() []clientRead {
-			written := t.writtenKeys()
-			return readsOf(result.Reads, func(key string) bool {
-				return slices.ContainsFunc(written, func(write writtenKey) bool { return write.key == key })
-			})
-		})
-	}
-	return result, err
+	return t.success(response)
 }
 
 // CounterExpiry returns when the counter expires that has made Commit fail with [ReasonBounds]. It is zero if the

@@ -26,8 +26,8 @@ var (
 //
 // Update writes only if the key is still as it was read. Otherwise it backs off and starts over, so change may run
 // several times and should have no side effects. One deadline covers all attempts. Update repeats nothing after
-// [ErrOutcomeUnknown]. If change itself writes the key through the client, the second such conflict is an
-// [ErrInvalidArgument].
+// [ErrOutcomeUnknown]. A call of this client on the goroutine of change is an [ErrInvalidArgument], unless its context
+// is from [Outside].
 //
 // If change returns an error, Update writes nothing and returns that error unchanged. A nil value is an
 // [ErrInvalidArgument]; return []byte{} for an empty one. The options are [TTL], [KeepTTL], [MaxAttempts],
@@ -38,8 +38,10 @@ var (
 func (c *Client) Update(
 	ctx context.Context, key string, change func(current Entry, found bool) ([]byte, error), options ...PutOption,
 ) (Entry, error) {
-	runs := newReruns(ctx, c.core, "update", "Return the new value, or use Transact and its Tx")
-	defer runs.end()
+	if err := c.checkCaller(ctx); err != nil {
+		return Entry{}, err
+	}
+	runs := &reruns{subject: "update"}
 	var putOptions []PutOption
 	var readOptions []ReadOption
 	for _, option := range options {
@@ -69,7 +71,6 @@ func (c *Client) Update(
 	ctx, cancel := context.WithDeadline(ctx, c.deadlineOf(ctx))
 	defer cancel()
 	for {
-		runs.startReading()
 		current, err := c.get(ctx, key, readOptions)
 		found := err == nil
 		if !found && !errors.Is(err, ErrNotFound) {
@@ -78,7 +79,7 @@ func (c *Client) Update(
 		var stored Entry
 		var value []byte
 		var outcome error
-		runs.call(func() {
+		runs.call(c.core, newScope(ctx), func() {
 			runs.targets.own(current.Value)
 			defer runs.targets.endRun()
 			value, outcome = change(current, found)
@@ -87,7 +88,7 @@ func (c *Client) Update(
 		case errors.Is(outcome, KeepKey), errors.Is(outcome, DeleteKey) && !found:
 			return current, nil
 		case errors.Is(outcome, DeleteKey):
-			_, err = c.Delete(ctx, key, IfVersion(current.Version))
+			_, err = c.write(ctx, Delete(key, IfVersion(current.Version)))
 		case outcome != nil:
 			return Entry{}, outcome
 		case value == nil:
@@ -106,8 +107,7 @@ func (c *Client) Update(
 		if !errors.Is(err, ErrVersionMismatch) && !errors.Is(err, ErrAlreadyExists) {
 			return Entry{}, err
 		}
-		hasRead := func(write writtenKey) bool { return write.key == key && !write.isTouch }
-		if err := runs.countConflict("Conflict on key "+quoted(key), hasRead); err != nil {
+		if err := runs.countConflict("Conflict on key " + quoted(key)); err != nil {
 			return Entry{}, err
 		}
 		if err := c.sleep(ctx, backoffOf(runs.conflicts, conflictMin, conflictMax)); err != nil {

@@ -98,9 +98,10 @@ var changeKinds = [256]ChangeKind{1: ChangePut, 2: ChangeDelete, 3: ChangeTouch,
 // Afterwards the watch reconnects without a time limit, and reports each interruption with an empty batch that is not
 // synced. A slow loop delays nothing else.
 func (c *Client) Watch(ctx context.Context, request WatchRequest) iter.Seq2[WatchBatch, error] {
+	refusal := c.checkCaller(ctx)
 	return func(yield func(WatchBatch, error) bool) {
 		message, err := request.encode()
-		if err == nil {
+		if err = cmp.Or(refusal, err); err == nil {
 			w := watcher{client: c.core, request: message, yield: yield}
 			err = w.run(ctx)
 		}

@@ -58,7 +58,6 @@ type request struct {
 	Present  bool      `json:"present"`
 
 	InRuns      []int    `json:"inRuns"`
-	Detached    bool     `json:"detached"`
 	Outside     *request `json:"outside"`
 	MaxAttempts *int     `json:"maxAttempts"`
 	VersionsOf  [][]byte `json:"versionsOf"`
@@ -88,18 +87,31 @@ type request struct {
 	ProgressIntervalMs int      `json:"progressIntervalMs"`
 	Try                bool     `json:"try"`
 
-	Client               string   `json:"client"`
-	Endpoints            []string `json:"endpoints"`
-	TLS                  *bool    `json:"tls"`
-	CAFile               *string  `json:"caFile"`
-	CAPem                *string  `json:"caPem"`
-	ServerName           *string  `json:"serverName"`
-	Token                *string  `json:"token"`
-	Callback             bool     `json:"callback"`
-	Lazy                 bool     `json:"lazy"`
-	PipelineUpgrade      *bool    `json:"pipelineUpgrade"`
-	ClusterID            *string  `json:"clusterId"`
-	PendingOperationsMax *int     `json:"pendingOperationsMax"`
+	Client               clientField `json:"client"`
+	Endpoints            []string    `json:"endpoints"`
+	TLS                  *bool       `json:"tls"`
+	CAFile               *string     `json:"caFile"`
+	CAPem                *string     `json:"caPem"`
+	ServerName           *string     `json:"serverName"`
+	Token                *string     `json:"token"`
+	Callback             bool        `json:"callback"`
+	Lazy                 bool        `json:"lazy"`
+	PipelineUpgrade      *bool       `json:"pipelineUpgrade"`
+	ClusterID            *string     `json:"clusterId"`
+	PendingOperationsMax *int        `json:"pendingOperationsMax"`
+}
+
+// clientField is the name of a client, or for an update the request that its function makes on the client.
+type clientField struct {
+	name    string
+	request *request
+}
+
+func (c *clientField) UnmarshalJSON(text []byte) error {
+	if text[0] == '{' {
+		return json.Unmarshal(text, &c.request)
+	}
+	return json.Unmarshal(text, &c.name)
 }
 
 type response map[string]any
@@ -210,7 +222,12 @@ var errCallback = errors.New("the function failed")
 
 func (r request) increment(current norikv.Entry, found bool) ([]byte, error) {
 	if r.Outside != nil {
-		if err := r.outside(*r.Outside, false); err != nil {
+		if err := r.nested(norikv.Outside(context.Background()), *r.Outside); err != nil {
+			return nil, err
+		}
+	}
+	if r.Client.request != nil {
+		if err := r.nested(context.Background(), *r.Client.request); err != nil {
 			return nil, err
 		}
 	}
@@ -281,9 +298,9 @@ func (r request) forConnect() []norikv.Option {
 		options = append(options, norikv.WithCA([]byte(*r.CAPem)))
 	}
 	if r.Callback {
-		tokens.Store(r.Client, *r.Token)
+		tokens.Store(r.Client.name, *r.Token)
 		options = append(options, norikv.WithTokenFunc(func(context.Context) (string, error) {
-			token, _ := tokens.Load(r.Client)
+			token, _ := tokens.Load(r.Client.name)
 			return token.(string), nil
 		}))
 	} else if r.Token != nil {
@@ -308,19 +325,19 @@ func (r request) forConnect() []norikv.Option {
 }
 
 func perform(ctx context.Context, r request) (response, error) {
-	named, _ := clients.Load(r.Client)
+	named, _ := clients.Load(r.Client.name)
 	db, _ := named.(*norikv.Client)
 	switch r.Op {
 	case "connect":
 		db, err := norikv.Connect(ctx, r.Endpoints, r.forConnect()...)
 		if err == nil {
-			clients.Store(r.Client, db)
+			clients.Store(r.Client.name, db)
 		}
 		return response{}, err
 	case "close":
 		return response{}, db.Close()
 	case "setToken":
-		tokens.Store(r.Client, *r.Token)
+		tokens.Store(r.Client.name, *r.Token)
 		return response{}, nil
 	case "get":
 		return got(db.Get(ctx, string(r.Key), r.read()...))
@@ -389,7 +406,7 @@ func perform(ctx context.Context, r request) (response, error) {
 	case "touch":
 		return touch(ctx, db, r)
 	case "watchOpen", "watchNext", "watchClose":
-		return useWatch(db, r)
+		return useWatch(ctx, db, r)
 	case "lock":
 		return lock(ctx, db, r)
 	case "lockWrite", "lockLost", "unlock":

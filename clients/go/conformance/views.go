@@ -17,10 +17,12 @@ func runSteps(r request, run int, inView func(request) (response, error)) ([]res
 		switch {
 		case step.Op == "fail":
 			err = errCallback
+		case step.Op == "client":
+			err = r.nested(context.Background(), *step.Request)
 		case step.Op != "outside":
 			result, err = inView(step)
 		case step.Always || slices.Contains(step.InRuns, run) || (step.InRuns == nil && run == 1):
-			err = r.outside(*step.Request, step.Detached)
+			err = r.nested(norikv.Outside(context.Background()), *step.Request)
 		}
 		if known, ok := errors.AsType[*norikv.Error](err); ok && step.Catch {
 			result = response{"caught": known.Code}
@@ -32,16 +34,16 @@ func runSteps(r request, run int, inView func(request) (response, error)) ([]res
 	return results, nil
 }
 
-// outside executes a request on the client. It passes no context, so only the goroutine identifies the caller.
-func (r request) outside(inner request, isDetached bool) error {
-	inner.Client = r.Client
-	if !isDetached {
-		_, err := perform(context.Background(), inner)
-		return err
+// nested executes a request on the client. ctx is not from the transaction, so only the goroutine identifies the caller.
+func (r request) nested(ctx context.Context, inner request) error {
+	inner.Client.name = r.Client.name
+	_, err := perform(ctx, inner)
+	if inner.Op == "watchOpen" && ctx == context.Background() {
+		// A watch reports its errors in its loop.
+		inner.Op = "watchNext"
+		_, err = perform(ctx, inner)
 	}
-	done := make(chan error)
-	go func() { done <- r.outside(inner, false) }()
-	return <-done
+	return err
 }
 
 func snapshot(ctx context.Context, db *norikv.Client, r request) (response, error) {

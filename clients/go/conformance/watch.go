@@ -17,19 +17,22 @@ type watch struct {
 	batches chan norikv.WatchBatch
 	err     error
 	cancel  context.CancelFunc
+	// start begins the loop, at the first watchNext.
+	start func()
 }
 
-func openWatch(db *norikv.Client, r request) *watch {
-	ctx, cancel := context.WithCancel(context.Background())
+func openWatch(ctx context.Context, db *norikv.Client, r request) *watch {
+	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	w := &watch{batches: make(chan norikv.WatchBatch), cancel: cancel}
 	selection := norikv.WatchRequest{
 		Keys: stringsOf(r.Keys), Prefixes: stringsOf(r.Prefixes), Initial: r.Initial, Cursor: r.Cursor,
 		ProgressInterval: time.Duration(r.ProgressIntervalMs) * time.Millisecond, Expiries: r.Expiries,
 		All: r.Keys == nil && r.Prefixes == nil, Partial: r.Partial,
 	}
-	go func() {
+	batches := db.Watch(ctx, selection)
+	read := func() {
 		defer close(w.batches)
-		for batch, err := range db.Watch(ctx, selection) {
+		for batch, err := range batches {
 			if w.err = err; err != nil {
 				return
 			}
@@ -38,13 +41,14 @@ func openWatch(db *norikv.Client, r request) *watch {
 			case <-ctx.Done():
 			}
 		}
-	}()
+	}
+	w.start = sync.OnceFunc(func() { go read() })
 	return w
 }
 
-func useWatch(db *norikv.Client, r request) (response, error) {
+func useWatch(ctx context.Context, db *norikv.Client, r request) (response, error) {
 	if r.Op == "watchOpen" {
-		watches.Store(r.Name, openWatch(db, r))
+		watches.Store(r.Name, openWatch(ctx, db, r))
 		return response{}, nil
 	}
 	named, _ := watches.Load(r.Name)
@@ -56,6 +60,7 @@ func useWatch(db *norikv.Client, r request) (response, error) {
 		w.cancel()
 		return response{}, nil
 	}
+	w.start()
 	batch, ok := <-w.batches
 	if !ok {
 		return nil, w.err

@@ -16,7 +16,7 @@ func TestCallsWaitForRoomInOrder(t *testing.T) {
 		simulate(t, oneNode, func(w *network) {
 			db := w.connect(limit)
 			batch := start(func() error {
-				_, err := db.Batch(w.Context(), Put("one", []byte{}), Put("two", []byte{}))
+				_, err := db.WriteEach(w.Context(), Put("one", []byte{}), Put("two", []byte{}))
 				return err
 			})
 			n, frame := w.arrival()

@@ -6,13 +6,16 @@ import (
 	"slices"
 )
 
-// KeepTTL makes a put keep the key's expiry, as an update does. A new key gets none. It excludes [TTL].
+// KeepTTL makes a put keep the key's expiry, as an update does. If the key does not exist, the put fails with
+// [ErrVersionMismatch], and a [Txn] is rejected with [ReasonAbsent]. It excludes [TTL] and [IfAbsent].
 func KeepTTL() PutOption {
 	return putOption(func(r *row) error {
 		r.keepsTTL = true
 		return nil
 	})
 }
+
+const keepNeedsKey = "KeepTTL needs an existing key; create it with a TTL"
 
 func keepsTTL(r row) bool { return r.keepsTTL }
 
@@ -48,6 +51,9 @@ func (c *Client) writeAsTxn(ctx context.Context, rows []row) ([]Result, error) {
 	for _, r := range rows {
 		if final, _ := last.get(r.key); r.kind == kindDelete && final.row.kind == kindPut {
 			replaced = append(replaced, r.key)
+		} else if r.keepsTTL && !final.row.keepsTTL {
+			// A put that another write replaces still needs its key.
+			checks = append(checks, Present(r.key))
 		}
 	}
 	if count := len(checks) + len(replaced) + len(last.list); count > txnOperationsMax {
@@ -58,14 +64,16 @@ func (c *Client) writeAsTxn(ctx context.Context, rows []row) ([]Result, error) {
 	if err != nil {
 		return nil, err
 	}
-	if !result.Succeeded {
-		check := checks[result.Failure.Index]
-		code, state := ErrAlreadyExists, "already exists"
-		if check != Absent(check.key) {
-			code, state = ErrVersionMismatch, fmt.Sprintf("does not have version %v", check.version)
+	if failure := result.Failure; !result.Succeeded {
+		code, reason := ErrVersionMismatch, keepNeedsKey
+		if failure.Reason == ReasonCheck {
+			if check := checks[failure.Index]; check == Absent(check.key) {
+				code, reason = ErrAlreadyExists, "The key already exists"
+			} else if check != Present(check.key) {
+				reason = fmt.Sprintf("The key does not have version %v", check.version)
+			}
 		}
-		message := fmt.Sprintf("The key %s %s. Nothing was written", quoted(check.key), state)
-		return nil, &Error{Code: code, Message: message, Key: check.key, Current: result.Failure.Current}
+		return nil, &Error{Code: code, Message: reason + ". Nothing was written", Key: failure.Key, Current: failure.Current}
 	}
 	results := make([]Result, len(rows))
 	for i, r := range rows {

@@ -70,7 +70,7 @@ func TestCommitTimeoutInABatchThatIsCancelledHasAnUnknownOutcome(t *testing.T) {
 		defer cancel()
 		var results []Result
 		ended := start(func() (err error) {
-			results, err = db.Batch(ctx, Put("a", []byte{}), Put("b", []byte{}))
+			results, err = db.WriteEach(ctx, Put("a", []byte{}), Put("b", []byte{}))
 			return err
 		})
 		n.fail(<-n.frames, &norikvpb.ErrorDetail{Code: norikvpb.ErrorCode_ERROR_CODE_COMMIT_TIMEOUT})
@@ -337,8 +337,8 @@ func TestInvalidArgumentsAreRejected(t *testing.T) {
 		func() error { _, err := db.Get(ctx, "key", Linearizable(), Stale(0)); return err }(),
 		func() error { _, err := db.Get(ctx, "key", Stale(-1)); return err }(),
 		try(t, n, WithPendingOperationsMax(0)),
-		func() error { _, err := db.Batch(ctx, Operation{}); return err }(),
-		func() error { _, err := db.Atomic(ctx, Put("a", []byte{}), Put("", []byte{})); return err }(),
+		func() error { _, err := db.WriteEach(ctx, Operation{}); return err }(),
+		func() error { _, err := db.Batch(ctx, Put("a", []byte{}), Put("", []byte{})); return err }(),
 	} {
 		wantCode(t, err, ErrInvalidArgument)
 	}

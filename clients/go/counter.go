@@ -80,7 +80,7 @@ func (c *Client) IncrementWithExpiry(
 
 func (t *Txn) outOfBounds(failure TxnFailure, outcome string) *Error {
 	by := t.request.Writes[failure.Index].By
-	message := fmt.Sprintf("Adding %d to %s would take it outside its bounds. %s", by, quoted(failure.Key), outcome)
+	message := fmt.Sprintf("Adding %d would take the counter outside its bounds. %s", by, outcome)
 	err := &Error{Code: ErrOutOfRange, Message: message, Key: failure.Key, Current: failure.Current, ExpiresAt: t.counterExpiry}
 	if !err.ExpiresAt.IsZero() {
 		err.RetryAfter = max(time.Millisecond, time.Until(err.ExpiresAt))

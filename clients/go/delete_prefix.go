@@ -31,10 +31,15 @@ func (c *Client) DeletePrefix(ctx context.Context, prefix string, options ...Del
 }
 
 // DeleteRange is like [Client.DeletePrefix], for the keys that a scan of the range would yield. The range needs a
-// bound, so that one that is empty by mistake does not delete the whole prefix. It takes no Limit or Reverse.
+// bound, so that one that is empty by mistake does not delete the whole prefix. It takes no Limit or Reverse. A
+// [KeyFormat.Range] without a prefix needs both bounds.
 func (c *Client) DeleteRange(ctx context.Context, keys Range) (int64, error) {
 	if keys.Start+keys.After+keys.End == "" || keys.Limit != 0 || keys.Reverse {
 		return 0, invalid("DeleteRange needs a bound, and takes no Limit or Reverse. For a whole prefix, use DeletePrefix")
+	}
+	if keys.isOpen {
+		return 0, invalid("The range of a key format without a fixed name may hold other keys, and nothing was " +
+			"deleted. Give the format a fixed name, or give both bounds")
 	}
 	return c.deleteKeys(ctx, "DeleteRange", keys)
 }

@@ -1,39 +1,20 @@
 package norikv
 
 import (
+	"errors"
 	"regexp"
 	"slices"
 	"strconv"
-	"strings"
-	"unicode/utf8"
 
 	"github.com/norikv/norikv/clients/go/norikvpb"
 )
 
-const (
-	keyTextMax     = 100
-	keysInErrorMax = 3
-)
-
 var failedWrite = regexp.MustCompile(`\((?:write|operation) (\d+)`)
 
-// quoted quotes, escapes and shortens a key for a message.
-func quoted(key string) string {
-	text := strconv.Quote(key)
-	if utf8.RuneCountInString(text) <= keyTextMax {
-		return text
-	}
-	return string([]rune(text)[:keyTextMax]) + "..."
-}
-
-// withKeys returns a copy of the error of a request that names its key. keys starts with those of its writes.
+// withKeys returns the error of a request with its Key set, if it concerns one. keys starts with those of the writes.
 //
 // A node names no key, because its logs must not contain any. It gives the position of the write that has failed.
 func (e *Error) withKeys(keys ...string) *Error {
-	// Transact itself names the key of a conflict.
-	if len(keys) == 0 || e.Code == ErrConflict {
-		return e
-	}
 	if len(keys) > 1 {
 		if found := failedWrite.FindStringSubmatch(e.Message); found != nil {
 			if at, err := strconv.Atoi(found[1]); err == nil && at < len(keys) {
@@ -41,26 +22,26 @@ func (e *Error) withKeys(keys ...string) *Error {
 			}
 		}
 	}
-	var texts []string
-	for _, key := range keys[:min(len(keys), keysInErrorMax)] {
-		if text := quoted(key); !slices.Contains(texts, text) {
-			texts = append(texts, text)
-		}
-	}
-	if len(keys) > keysInErrorMax {
-		texts = append(texts, "...")
-	}
-	label := ". Key: "
-	if len(texts) > 1 {
-		label = ". Keys: "
+	if len(keys) == 0 || slices.ContainsFunc(keys, func(key string) bool { return key != keys[0] }) {
+		return e
 	}
 	named := *e
-	switch e.Code {
-	case ErrVersionMismatch, ErrAlreadyExists, ErrOutOfRange, ErrNotANumber:
-		named.Key = keys[0]
-	}
-	named.Message = strings.TrimSuffix(e.Message, ".") + label + strings.Join(texts, ", ")
+	named.Key = keys[0]
 	return &named
+}
+
+// invalidPart returns the error of one operation or check as that of its whole call.
+func invalidPart(part string, index int, err error) *Error {
+	failure := invalid("%s %d: %s", part, index, messageOf(err))
+	failure.Key = keyOf(err)
+	return failure
+}
+
+func keyOf(err error) string {
+	if known, ok := errors.AsType[*Error](err); ok {
+		return known.Key
+	}
+	return ""
 }
 
 // namedFailure returns the failure of a get, put, delete or atomic batch with its key.

@@ -21,7 +21,8 @@ const (
 	ErrNotFound Code = "NOT_FOUND"
 	// ErrInvalidArgument means that the call is invalid. The message names the argument.
 	ErrInvalidArgument Code = "INVALID_ARGUMENT"
-	// ErrVersionMismatch means that the IfVersion condition failed. [Error.Current] is the key's version.
+	// ErrVersionMismatch means that the IfVersion condition failed, or that [KeepTTL] has found no key.
+	// [Error.Current] is the key's version.
 	ErrVersionMismatch Code = "VERSION_MISMATCH"
 	// ErrAlreadyExists means that the IfAbsent condition failed. [Error.Current] is the key's version.
 	ErrAlreadyExists Code = "ALREADY_EXISTS"
@@ -115,9 +116,9 @@ func (c Code) Error() string { return string(c) }
 // Error is the error type of every failed call. Extract it with [errors.As], or test for a [Code] with [errors.Is].
 type Error struct {
 	Code Code
-	// Message is a human-readable description.
+	// Message is a human-readable description. It quotes no key and no value, so it is safe to log.
 	Message string
-	// Key is the key of a failed condition or increment.
+	// Key is the key that the error concerns. It is empty if there is none, or several.
 	Key string `json:",omitzero"`
 	// Current is the key's version for ErrVersionMismatch and ErrAlreadyExists. It is zero if the key does not exist.
 	Current Version
@@ -143,10 +144,13 @@ func (e *Error) Is(target error) bool {
 	return ok && (code == e.Code || (code == ErrUnavailable && e.unreachable))
 }
 
-// Unwrap returns the error of the context, the token callback or the json package, if that ended the call.
+// Unwrap returns the error of the context or the token callback, if that ended the call. An error of the json package
+// may quote the value, so only [errors.As] and [errors.Is] reach it.
 func (e *Error) Unwrap() error { return e.cause }
 
-var errNotFound = &Error{Code: ErrNotFound, Message: "The key does not exist"}
+func notFound(key string) *Error {
+	return &Error{Code: ErrNotFound, Message: "The key does not exist", Key: key}
+}
 
 func invalid(format string, args ...any) *Error {
 	return &Error{Code: ErrInvalidArgument, Message: fmt.Sprintf(format, args...)}

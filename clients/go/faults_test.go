@@ -63,7 +63,7 @@ func TestResultsAreTrueAndNothingLeaksUnderRandomFaults(t *testing.T) {
 				for i := range 30 {
 					ctx, cancel := context.WithTimeout(w.Context(), time.Millisecond<<random.IntN(15))
 					keys := []string{fmt.Sprint(caller, "a", i), fmt.Sprint(caller, "b", i)}
-					results, _ := db.Batch(ctx, Put(keys[0], []byte{}), Put(keys[1], []byte{}))
+					results, _ := db.WriteEach(ctx, Put(keys[0], []byte{}), Put(keys[1], []byte{}))
 					cancel()
 					for at, result := range results {
 						outcomes.Store(keys[at], result.Err)

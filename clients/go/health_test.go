@@ -110,7 +110,7 @@ func TestOverdueWriteMayBeAppliedUntilItsNodeRejectsIt(t *testing.T) {
 func TestOverdueAtomicBatchTakesAllResultsFromItsRetry(t *testing.T) {
 	simulate(t, twoNodes, func(w *network) {
 		db := w.connect()
-		result := start(func() error { _, err := db.Atomic(w.Context(), Put("a", []byte{}), Delete("{a}")); return err })
+		result := start(func() error { _, err := db.Batch(w.Context(), Put("a", []byte{}), Delete("{a}")); return err })
 		slow, first := w.arrival()
 		other, second := w.arrival()
 		slow.done(first)
@@ -246,7 +246,7 @@ func TestLargeBatchWaitsInTheClientUntilTheNodeHasRoom(t *testing.T) {
 		db, n := w.connect(), w.nodes[0]
 		var results []Result
 		ended := start(func() (err error) {
-			results, err = db.Batch(w.Context(), slices.Repeat([]Operation{Delete("key")}, 4096+2*frameRows)...)
+			results, err = db.WriteEach(w.Context(), slices.Repeat([]Operation{Delete("key")}, 4096+2*frameRows)...)
 			return err
 		})
 		_, frame := w.arrival()

@@ -3,7 +3,6 @@ package norikv
 import (
 	"context"
 	"errors"
-	"fmt"
 	"time"
 
 	"github.com/norikv/norikv/clients/go/norikvpb"
@@ -125,8 +124,7 @@ func (s *scan) lost(err error) error {
 	}
 	what := "The read lost its snapshot. Try again, or read current data"
 	if s.lastKey != "" {
-		what = fmt.Sprintf("The scan lost its snapshot after key %s. Scan again, or read current data from that key on",
-			quoted(s.lastKey))
+		what = "The scan lost its snapshot. Scan again, or read current data after Error.LastKey"
 	}
 	lost := *cause
 	lost.Message, lost.LastKey = what+" with norikv.NoSnapshot(). Cause: "+cause.Message, s.lastKey

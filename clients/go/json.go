@@ -7,7 +7,8 @@ import (
 )
 
 // DecodeJSON parses the value into target, like [encoding/json.Unmarshal]. A failure is an [ErrInvalidArgument] that
-// names the key, and wraps the error of the json package. An empty value, such as that of a lock, zeroes the target.
+// quotes nothing of the value; [errors.As] yields the error of the json package. An empty value, such as that of a lock,
+// zeroes the target.
 //
 // An any gets an [encoding/json.Number] for an integer whose digits a float64 would change, and otherwise a float64.
 // An unpaired surrogate, such as "\ud800", is refused where it would become U+FFFD. A RawMessage keeps it.
@@ -15,7 +16,7 @@ import (
 // For an entry of a [Tx] or of [Client.Update], a rerun first restores the target, as [Tx.GetJSON] does.
 func (e Entry) DecodeJSON(target any) error {
 	if e.Key != "" && e.Value == nil && e.Version == (Version{}) {
-		return invalid("The entry of key %s has no value to decode; scan without KeysOnly", quoted(e.Key))
+		return invalid("The entry has no value to decode; scan without KeysOnly").withKeys(e.Key)
 	}
 	if len(e.Value) == 0 {
 		resetTarget(target)
@@ -29,16 +30,16 @@ func (e Entry) DecodeJSON(target any) error {
 func (e Entry) decode(target any) error {
 	// The json package would silently replace the invalid bytes.
 	if !utf8.Valid(e.Value) {
-		return invalid("The value of key %s is not valid UTF-8, so it is not JSON", quoted(e.Key))
+		return invalid("The value is not valid UTF-8, so it is not JSON").withKeys(e.Key)
 	}
 	if err := decodeJSON(bytes.TrimPrefix(e.Value, []byte("\ufeff")), target); err != nil {
-		failure := invalid("Cannot decode the value of key %s as JSON: %v", quoted(e.Key), err)
-		failure.cause = err
-		return failure
+		cause := jsonError{err}
+		return &Error{Code: ErrInvalidArgument, Message: "Cannot decode the value as JSON: " + cause.Error(),
+			Key: e.Key, cause: cause}
 	}
-	if lost := lostSurrogate(e.Value, target); lost != "" {
-		return invalid("The value of key %q has the unpaired surrogate %s, which a Go string cannot hold. "+
-			"Decode that part as a json.RawMessage", e.Key, lost)
+	if losesSurrogate(e.Value, target) {
+		return invalid("The value has an unpaired surrogate, which a Go string cannot hold. " +
+			"Decode that part as a json.RawMessage").withKeys(e.Key)
 	}
 	return nil
 }
@@ -50,7 +51,7 @@ func PutJSON(key string, value any, options ...PutOption) Operation {
 	encoded, err := encodeJSON(value)
 	put := putOf(key, encoded, options)
 	if err != nil {
-		failure := invalid("The value for key %s has no JSON form, and was not written: %v", quoted(key), err)
+		failure := invalid("The value has no JSON form, and was not written: %v", err).withKeys(key)
 		failure.cause, put.err = err, failure
 	}
 	return put

@@ -10,6 +10,7 @@ import (
 	"math"
 	"reflect"
 	"regexp"
+	"slices"
 	"strings"
 	"unicode/utf8"
 )
@@ -34,21 +35,16 @@ func decodeJSON(text []byte, target any) error {
 // escapes matches a surrogate pair, an unpaired surrogate as its group, or the start of any other escape.
 var escapes = regexp.MustCompile(`(?i)\\ud[89ab]..\\ud[c-f]..|(\\ud[89a-f]..)|\\.`)
 
-// lostSurrogate returns the escape of an unpaired surrogate in valid JSON, if decoding has replaced one in target.
-func lostSurrogate(text []byte, target any) string {
+// losesSurrogate reports whether decoding valid JSON has replaced an unpaired surrogate in target.
+func losesSurrogate(text []byte, target any) bool {
 	if !bytes.Contains(text, []byte(`\ud`)) && !bytes.Contains(text, []byte(`\uD`)) {
-		return ""
+		return false
 	}
-	for _, match := range escapes.FindAllSubmatch(text, -1) {
-		if match[1] == nil {
-			continue
-		}
-		if decoded, err := json.Marshal(target); err == nil && !bytes.ContainsRune(decoded, utf8.RuneError) {
-			return ""
-		}
-		return string(match[1])
+	if !slices.ContainsFunc(escapes.FindAllSubmatch(text, -1), func(match [][]byte) bool { return match[1] != nil }) {
+		return false
 	}
-	return ""
+	decoded, err := json.Marshal(target)
+	return err != nil || bytes.ContainsRune(decoded, utf8.RuneError)
 }
 
 func hasLongNumber(text []byte) bool {
@@ -178,12 +174,14 @@ func encodeJSON(value any) ([]byte, error) {
 		return text, nil
 	}
 	switch loss := findLoss(v, visits{}); {
+	case loss == "" && err == nil:
+		return text, nil
 	case loss == "":
-		return text, err
+		return nil, jsonError{err}
 	case err == nil:
 		return nil, fmt.Errorf("$%s", loss)
 	default:
-		return nil, fmt.Errorf("$%s (%w)", loss, err)
+		return nil, fmt.Errorf("$%s (%w)", loss, jsonError{err})
 	}
 }
 

@@ -204,7 +204,7 @@ func TestFullLeaderHoldsOnlyItsOwnOperationsAndOnlyUntilItIsAvoided(t *testing.T
 		// The node accepts no stream that could replace the full one.
 		full.cluster.Store(foreignCluster)
 		deletes := slices.Repeat([]Operation{Delete(shardKeys[0])}, unansweredRowsMax+1)
-		result := start(func() error { _, err := db.Batch(w.Context(), deletes...); return err })
+		result := start(func() error { _, err := db.WriteEach(w.Context(), deletes...); return err })
 		for range unansweredRowsMax / frameRows {
 			if n, frame := w.arrival(); n != full || len(frame.Keys) != frameRows {
 				w.Fatalf("%s received %d rows", n.address, len(frame.Keys))

@@ -82,7 +82,7 @@ func (c lockContext) Err() error {
 func (l *Lock) Unlock() (err error) {
 	l.unlock.Do(func() {
 		l.checkClock()
-		l.end(errUnlocked)
+		l.end(errUnlocked.withKeys(l.key))
 		_, err = l.session.Delete(context.Background(), l.key, IfVersion(l.token))
 	})
 	if errors.Is(err, ErrVersionMismatch) {
@@ -105,7 +105,7 @@ func (l *Lock) checkClock() {
 }
 
 func (l *Lock) lose(reason string) {
-	l.end(&Error{Code: ErrLockLost, Message: fmt.Sprintf("The lock %s is lost: %s", quoted(l.key), reason)})
+	l.end(&Error{Code: ErrLockLost, Message: "The lock is lost: " + reason, Key: l.key})
 }
 
 // touch renews the key, and reports whether it still had this holder's token.
@@ -185,7 +185,7 @@ func (l *Lock) watch(renewed <-chan struct{}) {
 }
 
 func (l *Lock) awaitKeyGone() error {
-	request := WatchRequest{Keys: []string{l.key}, Initial: true, ProgressInterval: time.Second, Expiries: true}
+	request := WatchRequest{Keys: []string{l.key}, Initial: true, ProgressInterval: time.Second}
 	hasKey := false
 	for batch, err := range l.session.Watch(l.held, request) {
 		if err != nil {
@@ -194,7 +194,7 @@ func (l *Lock) awaitKeyGone() error {
 		hasKey = hasKey && !batch.Reset
 		for _, change := range batch.Changes {
 			if order := change.Version.Compare(l.token); order >= 0 {
-				hasKey = order == 0 && change.Kind != ChangeExpire
+				hasKey = order == 0 && !change.Expired
 			}
 		}
 		// Until there is a cursor, the key may still arrive.

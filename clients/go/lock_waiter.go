@@ -4,7 +4,6 @@ import (
 	"context"
 	"crypto/rand"
 	"errors"
-	"fmt"
 	"time"
 
 	"github.com/norikv/norikv/clients/go/norikvpb"
@@ -112,7 +111,7 @@ func (w *waiter) wait(ctx context.Context) (*Lock, error) {
 			failures, state = failures+1, failure.Message
 		}
 		if cause := w.client.sleep(ctx, backoffOf(failures, reconnectMin, claimPauseMax)); cause != nil {
-			return nil, contextError(cause, fmt.Sprintf("waiting for the lock %s. %s", quoted(w.key), state))
+			return nil, contextError(cause, "waiting for the lock. "+state).withKeys(w.key)
 		}
 		if w.pending != nil {
 			go w.release(ctx, <-w.pending)
@@ -130,7 +129,7 @@ func (w *waiter) attempt(ctx context.Context) (*Lock, error) {
 	select {
 	case outcome = <-w.pending:
 	case <-ctx.Done():
-		return nil, contextError(ctx.Err(), fmt.Sprintf("the request for the lock %s has no response", quoted(w.key)))
+		return nil, contextError(ctx.Err(), "the request for the lock has no response").withKeys(w.key)
 	}
 	w.pending, w.isKnown = nil, w.isKnown || outcome.mayBeQueued()
 	if outcome.err != nil {
@@ -227,5 +226,5 @@ func (w *waiter) release(ctx context.Context, outcome claimOutcome) {
 }
 
 func lockedError(key string, current Version) error {
-	return &Error{Code: ErrLocked, Message: fmt.Sprintf("The lock %s is held", quoted(key)), Current: current}
+	return &Error{Code: ErrLocked, Message: "The lock is held", Key: key, Current: current}
 }

@@ -54,7 +54,7 @@ type Result struct {
 	Version Version
 	// Deleted reports whether a delete found the key.
 	Deleted bool
-	// Err is the error of this operation. Only [Client.Batch] sets it.
+	// Err is the error of this operation. Only [Client.WriteEach] sets it.
 	Err error
 }
 
@@ -122,7 +122,7 @@ func (c *Client) get(ctx context.Context, key string, options []ReadOption) (Ent
 	case s.operation.failure != nil:
 		return Entry{}, s.operation.namedFailure()
 	case !r.found:
-		return Entry{}, errNotFound
+		return Entry{}, notFound(key)
 	default:
 		return r.entry(), nil
 	}
@@ -174,8 +174,8 @@ type Operation struct {
 	err      error
 }
 
-// Put returns a put for [Txn.Then], [Client.Atomic] or [Client.Batch]. It refuses a nil value. It copies the value,
-// so the caller may reuse its buffer for the next put.
+// Put returns a put for [Txn.Then], [Client.Batch] or [Client.WriteEach]. It refuses a nil value. It copies the
+// value, so the caller may reuse its buffer for the next put.
 func Put(key string, value []byte, options ...PutOption) Operation {
 	return putOf(key, slices.Clone(value), options)
 }
@@ -199,13 +199,16 @@ func putOf(key string, value []byte, options []PutOption) Operation {
 	if put.row.ifAbsent && put.row.hasVersion {
 		put.err = invalid("IfAbsent and IfVersion are mutually exclusive")
 	}
+	if put.row.keepsTTL && put.row.ifAbsent {
+		put.err = invalid("KeepTTL needs an existing key, so it excludes IfAbsent; create the key with a TTL")
+	}
 	if put.row.keepsTTL && put.row.hasTTLOption() {
 		put.err = invalid("TTL and KeepTTL are mutually exclusive")
 	}
 	return put
 }
 
-// Delete returns a delete for [Txn.Then], [Client.Atomic] or [Client.Batch].
+// Delete returns a delete for [Txn.Then], [Client.Batch] or [Client.WriteEach].
 func Delete(key string, options ...DeleteOption) Operation {
 	remove := Operation{row: row{kind: kindDelete, key: key}, err: checkKey(key)}
 	for _, option := range options {
@@ -218,8 +221,9 @@ func Delete(key string, options ...DeleteOption) Operation {
 	return remove
 }
 
-// Atomic applies all operations or none. Conditions are evaluated against the state before the batch.
-func (c *Client) Atomic(ctx context.Context, operations ...Operation) ([]Result, error) {
+// Batch applies all operations or none. Conditions are evaluated against the state before the batch, and one that does
+// not hold is an error. For independent operations, use [Client.WriteEach].
+func (c *Client) Batch(ctx context.Context, operations ...Operation) ([]Result, error) {
 	if err := c.checkCaller(ctx); err != nil {
 		return nil, err
 	}
@@ -251,11 +255,14 @@ func (c *Client) Atomic(ctx context.Context, operations ...Operation) ([]Result,
 	return results, nil
 }
 
-// Batch is not atomic, unlike batch in the other SDKs: use [Client.Atomic] for all or nothing.
-//
-// Batch applies operations independently and in any order. If any fails, the returned error describes the first
+// Atomic is [Client.Batch].
+func (c *Client) Atomic(ctx context.Context, operations ...Operation) ([]Result, error) {
+	return c.Batch(ctx, operations...)
+}
+
+// WriteEach applies operations independently and in any order. If any fails, the returned error describes the first
 // failure, and others may have been applied: [Result.Err] has the error of each operation.
-func (c *Client) Batch(ctx context.Context, operations ...Operation) ([]Result, error) {
+func (c *Client) WriteEach(ctx context.Context, operations ...Operation) ([]Result, error) {
 	if err := c.checkCaller(ctx); err != nil {
 		return nil, err
 	}
@@ -355,7 +362,7 @@ func rowsOf(operations []Operation) ([]row, error) {
 	rows := make([]row, len(operations))
 	for i, each := range operations {
 		if each.err != nil {
-			return nil, invalid("operation %d: %s", i, messageOf(each.err))
+			return nil, invalidPart("operation", i, each.err)
 		}
 		if each.row.kind == 0 {
 			return nil, invalid("operation %d is empty; create it with norikv.Put or norikv.Delete", i)

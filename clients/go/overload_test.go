@@ -44,7 +44,7 @@ func TestCopiesOfOverdueOperationsAreBounded(t *testing.T) {
 	simulate(t, twoNodes, func(w *network) {
 		db := w.connect()
 		publish(w.view(1, 1, 1, 1), w.nodes...)
-		go db.Batch(w.Context(), slices.Repeat([]Operation{Delete("key")}, 1500)...)
+		go db.WriteEach(w.Context(), slices.Repeat([]Operation{Delete("key")}, 1500)...)
 		time.Sleep(3 * time.Second)
 		copies := 0
 		for len(w.nodes[1].frames) > 0 {
@@ -70,7 +70,7 @@ func TestQueuedWriteIsSentOnlyIfItCanCompleteInTime(t *testing.T) {
 				}
 			}()
 			last := len(delaysMs) * unansweredRowsMax
-			results, _ := db.Batch(w.Context(), slices.Repeat([]Operation{Delete("key")}, last+1)...)
+			results, _ := db.WriteEach(w.Context(), slices.Repeat([]Operation{Delete("key")}, last+1)...)
 			wantCode(w.T, results[last].Err, want)
 		})
 	}

@@ -20,7 +20,7 @@ var (
 	wrongPutOptions = [][]PutOption{
 		{nil}, {IfVersion(Version{})}, {IfVersion(Version{1, 1}), IfVersion(Version{1, 2})},
 		{IfAbsent(), IfVersion(Version{1, 1})}, {TTL(0)}, {TTL(-time.Hour)}, {TTL(3600)}, {TTL(3_600_000)},
-		{TTL(time.Hour), KeepTTL()}, {TTL(NoExpiry), KeepTTL()}, {MaxAttempts(0)},
+		{TTL(time.Hour), KeepTTL()}, {TTL(NoExpiry), KeepTTL()}, {IfAbsent(), KeepTTL()}, {MaxAttempts(0)},
 		{Stale(0)}, {KeysOnly()}, {Lease(), Linearizable()}, {ReadOption(nil)},
 		{TTL(time.Hour), TTL(time.Minute)}, {TTL(NoExpiry), TTL(time.Hour)}, {TTL(time.Hour), TTL(NoExpiry)},
 	}
@@ -76,9 +76,9 @@ var (
 		"Client.Txn Client.Snapshot Client.SnapshotPrefix": {[]ReadOption{Stale(0)}, []ReadOption{NoSnapshot()}},
 		"Client.Put Client.PutJSON":                        {[]PutOption{MaxAttempts(1)}, []PutOption{Lease()}},
 		"Client.Update":                                    {[]PutOption{IfAbsent()}, []PutOption{IfVersion(Version{1, 1})}},
-		"Client.Atomic":                                    {[]Operation{Increment("a", 1)}},
+		"Client.Batch Client.Atomic":                       {[]Operation{Increment("a", 1)}},
 		"Client.DeleteRange":                               {Range{Prefix: "a"}, Range{All: true}, Range{Start: "a", End: "b", Limit: 1}},
-		"Client.Batch":                                     {[]Operation{Touch("a", time.Hour)}},
+		"Client.WriteEach":                                 {[]Operation{Touch("a", time.Hour)}},
 		"Txn.Then":                                         {[]Operation{Put("a", []byte{}, IfAbsent())}, []Operation{Delete("a", IfVersion(Version{1, 1}))}},
 		"Tx.Put Tx.PutJSON":                                {[]PutOption{IfAbsent()}, []PutOption{MaxAttempts(1)}},
 		"Tx.Scan Tx.Page":                                  {[]ReadOption{Stale(0)}, []ReadOption{InSnapshot()}, []ReadOption{NoSnapshot()}},

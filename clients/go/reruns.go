@@ -39,10 +39,10 @@ func (r *reruns) call(c *core, s *scope, function func()) {
 }
 
 // countConflict returns an error if the call must end.
-func (r *reruns) countConflict(conflict string) error {
+func (r *reruns) countConflict(conflict, key string) error {
 	if r.conflicts++; r.conflicts == r.maxAttempts {
 		message := fmt.Sprintf("%s, and MaxAttempts is %d. %s", conflict, r.maxAttempts, r.outcome())
-		return &Error{Code: ErrConflict, Message: message}
+		return &Error{Code: ErrConflict, Message: message, Key: key}
 	}
 	return nil
 }

@@ -36,13 +36,14 @@ type Range struct {
 	Reverse bool
 	// All selects all keys within the bounds, if there are any. It excludes Prefix.
 	All bool
+
+	// isOpen marks the range of a key format that has no prefix, and takes a bound from its type. It may hold the keys
+	// of other formats, so it can be read but not deleted.
+	isOpen bool
 }
 
 func (r Range) check() error {
-	lacksPrefix := func(name, bound string) error {
-		return invalid("%s %s lacks the prefix %s. A bound is a whole key: put the prefix before it",
-			name, quoted(bound), quoted(r.Prefix))
-	}
+	const lacksPrefix = "%s lacks the prefix. A bound is a whole key: put the prefix before it"
 	low := "Start"
 	if r.After != "" {
 		if r.Start != "" {
@@ -55,17 +56,16 @@ func (r Range) check() error {
 		return invalid("The limit is %d; it must be positive, or 0 for none", r.Limit)
 	case longest > keyBytesMax:
 		return invalid("A bound has %d bytes; the limit is %d", longest, keyBytesMax)
-	case r.Prefix == "" && (r.Start == "" || r.End == "") && !r.All:
+	case r.Prefix == "" && (r.Start == "" || r.End == "") && !r.All && !r.isOpen:
 		return invalid("The range has an empty prefix and lacks a bound. To select all keys, or to leave an end open, set All")
 	case r.All && r.Prefix != "":
 		return invalid("All and Prefix are mutually exclusive")
 	case r.Start != "" && !strings.HasPrefix(r.Start, r.Prefix):
-		return lacksPrefix(low, r.Start)
+		return invalid(lacksPrefix, low)
 	case r.End != "" && !strings.HasPrefix(r.End, r.Prefix) && r.End != successorOf(r.Prefix):
-		return lacksPrefix("End", r.End)
+		return invalid(lacksPrefix, "End")
 	case r.End != "" && r.Start > r.End:
-		return invalid("%s %s is above End %s, which selects no key. The lower bound is %[1]s, also with Reverse",
-			low, quoted(r.Start), quoted(r.End))
+		return invalid("%s is above End, which selects no key. The lower bound is %[1]s, also with Reverse", low)
 	}
 	return nil
 }

@@ -40,8 +40,7 @@ func (c *Client) Touch(ctx context.Context, key string, ttl time.Duration, optio
 	}
 	result, err := txn.Commit()
 	if result.Failure.Reason == ReasonCheck {
-		message := fmt.Sprintf("The key %s does not have version %v. Its expiry is unchanged",
-			quoted(key), condition.ifVersion)
+		message := fmt.Sprintf("The key does not have version %v. Its expiry is unchanged", condition.ifVersion)
 		return false, &Error{Code: ErrVersionMismatch, Message: message, Key: key, Current: result.Failure.Current}
 	}
 	return result.Succeeded, err

@@ -21,7 +21,7 @@ func TestEveryAttemptCarriesTheCallersSpan(t *testing.T) {
 			"put":      {[]uint32{0}, func() error { _, err := db.Put(ctx, "a", []byte{}); return err }},
 			"untraced": {nil, func() error { _, err := db.Put(w.Context(), "a", []byte{}); return err }},
 			"getMany":  {[]uint32{0, 1}, func() error { _, err := db.GetMany(ctx, []string{"a", "b"}, NoSnapshot()); return err }},
-			"atomic":   {[]uint32{0}, func() error { _, err := db.Atomic(ctx, Delete("a"), Delete("{a}")); return err }},
+			"atomic":   {[]uint32{0}, func() error { _, err := db.Batch(ctx, Delete("a"), Delete("{a}")); return err }},
 		} {
 			result := start(each.call)
 			n, _ := w.arrival()

@@ -1,6 +1,7 @@
 package norikv
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -101,8 +102,8 @@ type transactCall struct {
 	*reruns
 	versions    *map[string]Version
 	readOptions []ReadOption
-	// conflict describes the latest conflict.
-	conflict string
+	// conflict describes the latest conflict, and conflictKey is its key, if it has one.
+	conflict, conflictKey string
 }
 
 // TransactWithOptions is [Client.Transact] with options.
@@ -164,15 +165,16 @@ func (c *Client) TransactWithOptions(ctx context.Context, work func(tx *Tx) erro
 		}
 		if call.conflict != "" && errors.Is(failure, ErrDeadlineExceeded) && errors.Is(err, failure) {
 			timeout := call.givenUp(context.DeadlineExceeded, messageOf(failure))
+			timeout.Key = cmp.Or(timeout.Key, keyOf(failure))
 			timeout.unreachable = errors.Is(failure, ErrUnavailable)
 			return timeout
 		}
 		if !errors.Is(failure, ErrConflict) {
 			return err
 		}
-		call.conflict, contended = messageOf(failure), tx.contended
+		call.conflict, call.conflictKey, contended = messageOf(failure), keyOf(failure), tx.contended
 		c.latestConflict.Store(&contention{contended, time.Now()})
-		if err := call.countConflict(call.conflict); err != nil {
+		if err := call.countConflict(call.conflict, call.conflictKey); err != nil {
 			return err
 		}
 		if doublings := call.conflicts - immediateReruns; doublings > 0 {
@@ -191,7 +193,7 @@ func (call *transactCall) givenUp(cause error, lastRequest string) *Error {
 	if lastRequest != "" {
 		where += lastRequest + ". "
 	}
-	return contextError(cause, where+call.outcome())
+	return contextError(cause, where+call.outcome()).withKeys(call.conflictKey)
 }
 
 // Tx is one run of the function of [Client.Transact]. It is safe for concurrent use, but the function must wait for its
@@ -227,11 +229,11 @@ type Tx struct {
 	pages  []coveredPage
 	checks []Check
 	writes keyed[Operation]
-	// touched has the keys whose touch another write has replaced. They must still exist at the commit.
+	// touched has the keys whose touch or KeepTTL another write has replaced. They must still exist at the commit.
 	touched []string
 	// isWrittenSinceCheck has the checked keys, and whether a put, delete or increment follows the latest check.
 	isWrittenSinceCheck map[string]bool
-	// rejection is the first check or increment that has failed against the function's own writes.
+	// rejection is the first check, increment or KeepTTL that has failed against the function's own writes.
 	rejection *Error
 	// contended names the key or range of the request that has failed the run, or of the commit's conflict.
 	contended string
@@ -347,22 +349,22 @@ func (tx *Tx) submit(writes []Operation) ([]WriteResult, error) {
 
 // explain describes the rejection of txn, whose first checks stem from reads.
 func (tx *Tx) explain(txn *Txn, failure TxnFailure) error {
-	code, format := ErrVersionMismatch, "The check of key %s does not hold. %s"
+	code, reason := ErrVersionMismatch, "The check of a key does not hold"
 	switch own := failure.Index - len(tx.reads.list); {
 	case failure.Reason == reasonChanged:
 		tx.contended = tx.pages[failure.Index].hint
-		return &Error{Code: ErrConflict, Message: "Conflict on " + tx.pages[failure.Index].keys.text() +
-			": The range or a leader has changed, or the run exceeded its limit of 10 s"}
+		return &Error{Code: ErrConflict, Key: tx.pages[failure.Index].keys.onlyKey(),
+			Message: "Conflict on a range: The range or a leader has changed, or the run exceeded its limit of 10 s"}
 	case failure.Reason == ReasonBounds:
 		return txn.outOfBounds(failure, tx.runs.outcome())
 	case failure.Reason == ReasonAbsent || own >= len(tx.checks):
-		format = "The touched key %s does not exist. %s"
+		reason = "The key does not exist. A touch or " + keepNeedsKey
 	case own < 0:
 		tx.contended = failure.Key
-		return &Error{Code: ErrConflict, Message: "Conflict on key " + quoted(failure.Key)}
+		return &Error{Code: ErrConflict, Message: "Conflict on a key", Key: failure.Key}
 	case tx.checks[own].kind == norikvpb.TxnCheck_KIND_ABSENT:
 		code = ErrAlreadyExists
 	}
-	message := fmt.Sprintf(format, quoted(failure.Key), tx.runs.outcome())
+	message := reason + ". " + tx.runs.outcome()
 	return &Error{Code: code, Message: message, Key: failure.Key, Current: failure.Current}
 }

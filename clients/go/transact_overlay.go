@@ -35,7 +35,7 @@ func newOverlay(request *norikvpb.ScanRequest, buffered []Operation) (*overlay, 
 }
 
 func incremented(key string) error {
-	return invalid("The transaction has incremented key %s. Read first, and then increment", quoted(key))
+	return invalid("The transaction has incremented this key. Read first, and then increment").withKeys(key)
 }
 
 // widenRequest asks for one more entry per delete, so that deleted keys cost no further requests.

@@ -5,15 +5,10 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"iter"
-	"strings"
 
 	"github.com/norikv/norikv/clients/go/norikvpb"
 )
-
-// keysNamedMax limits the keys in the message of a conflict.
-const keysNamedMax = 5
 
 // coveredPage is the part of a scanned range that one page has examined.
 type coveredPage struct {
@@ -34,7 +29,7 @@ func (tx *Tx) GetWithExpiry(key string) (Entry, error) {
 	// A touch keeps the version, so the check of a get could not protect an expiry. The range of a scan does.
 	request := &norikvpb.ScanRequest{Start: []byte(key), End: []byte(key), EndInclusive: true, WithExpiry: true}
 	s := &scan{keys: Range{Start: key, End: key, Limit: 1}, request: request}
-	results := make([]ReadResult, 1)
+	results := []ReadResult{{Entry: Entry{Key: key}}}
 	err := tx.runScan(tx.ctx, s, s.eachEntry(func(entry Entry, _ error) bool {
 		results[0] = ReadResult{entry, true}
 		return true
@@ -114,7 +109,7 @@ func (tx *Tx) read(keys []string) ([]ReadResult, error) {
 		var fetched []ReadResult
 		err = tx.fetch(missing[0], func() (err error) {
 			fetched, err = readInParts(missing, tx.send)
-			return namingConflict(err, func() string { return keysText(missing) })
+			return namingConflict(err, "a key", missing...)
 		}, func() {
 			for _, read := range fetched {
 				tx.reads.set(read.Key, read)
@@ -201,7 +196,7 @@ func (tx *Tx) runScan(ctx context.Context, s *scan, take pageFunc) error {
 		own.widenRequest()
 		err = tx.fetch(hint, func() (err error) {
 			page, err = tx.fetchPage(ctx, s, hint)
-			return namingConflict(err, s.keys.text)
+			return namingConflict(err, "a range", s.keys.onlyKey())
 		}, func() {
 			tx.pages = append(tx.pages, coveredPage{s.keys, hint, page.Covered})
 		})
@@ -230,38 +225,18 @@ func (tx *Tx) fetchPage(ctx context.Context, s *scan, hint string) (*norikvpb.Sc
 }
 
 // namingConflict adds what was read to a conflict, and returns any other error unchanged.
-func namingConflict(err error, subject func() string) error {
+func namingConflict(err error, subject string, keys ...string) error {
 	if !errors.Is(err, ErrConflict) {
 		return err
 	}
-	return &Error{Code: ErrConflict, Message: fmt.Sprintf("Conflict on %s: %s", subject(), messageOf(err))}
+	conflict := &Error{Code: ErrConflict, Message: "Conflict on " + subject + ": " + messageOf(err)}
+	return conflict.withKeys(keys...)
 }
 
-func keysText(keys []string) string {
-	var text strings.Builder
-	text.WriteString(fmt.Sprintf("key %s", quoted(keys[0])))
-	for _, key := range keys[1:min(len(keys), keysNamedMax)] {
-		text.WriteString(fmt.Sprintf(" or %s", quoted(key)))
+// onlyKey returns the key of [Tx.GetWithExpiry], and is empty for other ranges.
+func (r Range) onlyKey() string {
+	if r.Start != r.End {
+		return ""
 	}
-	if len(keys) > keysNamedMax {
-		text.WriteString(" or another")
-	}
-	return text.String()
-}
-
-func (r Range) text() string {
-	if r.Start != "" && r.Start == r.End {
-		return fmt.Sprintf("key %s", quoted(r.Start))
-	}
-	text := "all keys"
-	if r.Prefix != "" {
-		text = fmt.Sprintf("prefix %s", quoted(r.Prefix))
-	}
-	if r.Start != "" {
-		text += fmt.Sprintf(" from %s", quoted(r.Start))
-	}
-	if r.End != "" {
-		text += fmt.Sprintf(" to %s", quoted(r.End))
-	}
-	return text
+	return r.Start
 }

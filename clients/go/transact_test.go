@@ -9,7 +9,6 @@ import (
 	"reflect"
 	"regexp"
 	"slices"
-	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -217,7 +216,7 @@ func TestTransactSendsNoCommitThatItsDeadlineWouldInterrupt(t *testing.T) {
 		time.Sleep(time.Second)
 		n.answer(commit, parsed(new(norikvpb.TxnResponse), `failure {reason: REASON_CHECK}`))
 		w.serveTxn(openAndGetA, foundA)
-		if err := <-result; !errors.Is(err, ErrDeadlineExceeded) || !strings.Contains(err.Error(), `key "a"`) {
+		if err := <-result; !errors.Is(err, ErrDeadlineExceeded) || keyOf(err) != "a" {
 			w.Errorf("got %v", err)
 		}
 		w.wantNoFrames(time.Second)
@@ -258,7 +257,7 @@ func TestATimeoutAfterAConflictKeepsTheCauseOfTheRead(t *testing.T) {
 	simulate(t, oneNode, func(w *network) {
 		result := w.transact(func(tx *Tx) error { _, err := tx.Get("a"); return err })
 		w.failNext(conflict)
-		if err := <-result; !regexp.MustCompile(`Conflict on key "a".*no response`).MatchString(fmt.Sprint(err)) {
+		if err := <-result; !regexp.MustCompile(`Conflict on a key.*no response`).MatchString(fmt.Sprint(err)) {
 			w.Errorf("got %v", err)
 		}
 	})

@@ -2,7 +2,6 @@ package norikv
 
 import (
 	"cmp"
-	"fmt"
 	"regexp"
 	"strconv"
 	"time"
@@ -10,7 +9,8 @@ import (
 	"github.com/norikv/norikv/clients/go/norikvpb"
 )
 
-// Put buffers a put of a copy of the value. The options are [TTL] and [KeepTTL].
+// Put buffers a put of a copy of the value. The options are [TTL] and [KeepTTL]. If the key of a KeepTTL does
+// not exist, the transaction fails with [ErrVersionMismatch].
 func (tx *Tx) Put(key string, value []byte, options ...PutOption) error {
 	return tx.write(Put(key, value, options...))
 }
@@ -34,7 +34,7 @@ func (tx *Tx) Touch(key string, ttl time.Duration) error { return tx.write(Touch
 func (tx *Tx) Check(check Check) error {
 	return tx.use(func() error {
 		if err := check.validate(); err != nil {
-			tx.failure = invalid("check %d: %s", len(tx.checks), messageOf(err))
+			tx.failure = invalidPart("check", len(tx.checks), err)
 		}
 		tx.judge(check)
 		return tx.failure
@@ -59,7 +59,7 @@ func (tx *Tx) judge(check Check) {
 	case !followsOwnWrite:
 		tx.checks = append(tx.checks, check)
 	case check.kind != holding:
-		message := fmt.Sprintf("The check of key %s does not hold after the transaction's own write", quoted(check.key))
+		message := "The check of a key does not hold after the transaction's own write"
 		tx.rejection = &Error{Code: ErrVersionMismatch, Message: message, Key: check.key}
 		if check.kind == norikvpb.TxnCheck_KIND_ABSENT {
 			tx.rejection.Code = ErrAlreadyExists
@@ -89,11 +89,14 @@ func (tx *Tx) buffer(write Operation) error {
 	} else if hasFirst {
 		var ok bool
 		if merged, ok = mergeWrites(first, write); !ok {
-			return invalid("The transaction cannot combine its two writes of key %s. Read first, and write once",
-				quoted(key))
+			return invalid("The transaction cannot combine its two writes of a key. Read first, and write once").withKeys(key)
 		}
-		if first.row.kind == kindTouch && merged.row.kind != kindTouch {
+		if first.row.needsKey() && !merged.row.needsKey() {
 			tx.touched = append(tx.touched, key)
+		}
+		if first.row.kind == kindDelete && write.row.keepsTTL {
+			message := "The transaction has deleted the key. " + keepNeedsKey
+			tx.rejection = cmp.Or(tx.rejection, &Error{Code: ErrVersionMismatch, Message: message, Key: key})
 		}
 	}
 	if _, isChecked := tx.isWrittenSinceCheck[key]; isChecked && write.row.kind != kindTouch {
@@ -102,6 +105,9 @@ func (tx *Tx) buffer(write Operation) error {
 	tx.writes.set(key, merged)
 	return nil
 }
+
+// needsKey reports whether a node rejects the write for an absent key.
+func (r *row) needsKey() bool { return r.kind == kindTouch || r.keepsTTL }
 
 // incrementOwn returns the put that has the effect of a put or delete and the increment that follows it.
 func (tx *Tx) incrementOwn(first, increment Operation) Operation {
@@ -125,13 +131,13 @@ func (o Operation) addTo(stored []byte, exists bool) ([]byte, *Error) {
 	if exists {
 		var err error
 		if before, err = strconv.ParseInt(string(stored), 10, 64); err != nil || !counterText.Match(stored) {
-			message := fmt.Sprintf("The incremented key %s does not hold a 64-bit integer", quoted(o.row.key))
+			message := "The incremented key does not hold a 64-bit integer"
 			return nil, &Error{Code: ErrNotANumber, Message: message, Key: o.row.key}
 		}
 	}
 	after := before + o.by
 	if (after < before) != (o.by < 0) || (o.min != nil && after < *o.min) || (o.max != nil && after > *o.max) {
-		message := fmt.Sprintf("The increment of key %s would leave its bounds", quoted(o.row.key))
+		message := "The increment would take the counter outside its bounds"
 		return nil, &Error{Code: ErrOutOfRange, Message: message, Key: o.row.key}
 	}
 	return strconv.AppendInt(nil, after, 10), nil

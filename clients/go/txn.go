@@ -93,7 +93,7 @@ const (
 	ReasonCheck Reason = "check"
 	// ReasonBounds means that an increment would have ended below its [Min] or above its [Max].
 	ReasonBounds Reason = "bounds"
-	// ReasonAbsent means that the key of a touch does not exist.
+	// ReasonAbsent means that the key of a touch, or of a put with [KeepTTL], does not exist.
 	ReasonAbsent Reason = "absent"
 
 	// Only the commit of a Tx has ranges that can change.
@@ -121,6 +121,9 @@ type Txn struct {
 //		If(norikv.Absent("{show:7}:booking:ann")).
 //		Then(norikv.Put("{show:7}:booking:ann", seat), norikv.Increment("{show:7}:seats", -1, norikv.Min(0))).
 //		Commit()
+//	if err == nil && !result.Succeeded {
+//		fmt.Println("not booked:", result.Failure.Reason)
+//	}
 //
 // The options are [Linearizable] and [Lease].
 func (c *Client) Txn(ctx context.Context, options ...ReadOption) *Txn {
@@ -192,7 +195,7 @@ func (o *Operation) encode(message *norikvpb.TxnWrite) error {
 
 func (t *Txn) reject(part string, index int, err error) {
 	if err != nil && t.err == nil {
-		t.err = invalid("%s %d: %s", part, index, messageOf(err))
+		t.err = invalidPart(part, index, err)
 	}
 }
 

@@ -189,7 +189,7 @@ func TestInvalidOrEmptyTxnSendsNothing(t *testing.T) {
 			_, err := invalid.Commit()
 			wantError(w.T, err, ErrInvalidArgument, text)
 		}
-		_, err := db.Atomic(w.Context(), Increment("a", 1))
+		_, err := db.Batch(w.Context(), Increment("a", 1))
 		wantError(w.T, err, ErrInvalidArgument, "use Txn")
 		w.wantSuccess(<-returning(w, TxnResult{Succeeded: true}, txn().Commit))
 		w.wantNoFrames(time.Second)

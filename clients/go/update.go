@@ -93,7 +93,7 @@ func (c *Client) Update(
 			return Entry{}, outcome
 		case value == nil:
 			return Entry{}, invalid("The function of Update returned nil. %s. Return []byte{} for an empty value, "+
-				"or norikv.KeepKey or norikv.DeleteKey as the error", runs.outcome())
+				"or norikv.KeepKey or norikv.DeleteKey as the error", runs.outcome()).withKeys(key)
 		default:
 			put := Put(key, value, putOptions...)
 			put.row.ifAbsent, put.row.hasVersion, put.row.ifVersion = !found, found, current.Version
@@ -107,13 +107,12 @@ func (c *Client) Update(
 		if !errors.Is(err, ErrVersionMismatch) && !errors.Is(err, ErrAlreadyExists) {
 			return Entry{}, err
 		}
-		if err := runs.countConflict("Conflict on key " + quoted(key)); err != nil {
+		if err := runs.countConflict("Another write has changed the key", key); err != nil {
 			return Entry{}, err
 		}
 		if err := c.sleep(ctx, backoffOf(runs.conflicts, conflictMin, conflictMax)); err != nil {
-			where := fmt.Sprintf("other writes changed key %s %d times. %s",
-				quoted(key), runs.conflicts, runs.outcome())
-			return Entry{}, contextError(err, where)
+			where := fmt.Sprintf("other writes changed the key %d times. %s", runs.conflicts, runs.outcome())
+			return Entry{}, contextError(err, where).withKeys(key)
 		}
 	}
 }

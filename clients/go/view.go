@@ -75,7 +75,7 @@ func onlyEntry(results []ReadResult, err error) (Entry, error) {
 		return Entry{}, err
 	}
 	if !results[0].Found {
-		return Entry{}, errNotFound
+		return Entry{}, notFound(results[0].Key)
 	}
 	return results[0].Entry, nil
 }

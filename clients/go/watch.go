@@ -9,6 +9,8 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/norikv/norikv/clients/go/norikvpb"
 )
 
@@ -29,8 +31,6 @@ type WatchRequest struct {
 	Cursor string
 	// ProgressInterval is how often an idle stream proves that it is alive: from 200ms to 1 minute. 0 means 5 seconds.
 	ProgressInterval time.Duration
-	// Expiries also delivers a [ChangeExpire] for each key that expires.
-	Expiries bool
 	// Partial lets no Raft group wait for another, so a transaction may arrive in parts.
 	Partial bool
 	// All selects all keys. It excludes Keys and Prefixes.
@@ -59,6 +59,8 @@ type WatchBatch struct {
 type Change struct {
 	Kind ChangeKind
 	Entry
+	// Expired marks the delete of a key that has expired. It has the version and expiry that the key had.
+	Expired bool `json:",omitzero"`
 }
 
 // ChangeKind says what has happened to a key.
@@ -67,19 +69,18 @@ type ChangeKind string
 const (
 	// ChangePut is a put or an increment.
 	ChangePut ChangeKind = "put"
-	// ChangeDelete is the deletion of an existing key.
+	// ChangeDelete is the deletion or the expiry of an existing key. See [Change.Expired].
 	ChangeDelete ChangeKind = "delete"
 	// ChangeTouch is a new expiry. The version stays the same.
 	ChangeTouch ChangeKind = "touch"
-	// ChangeExpire is the expiry of a key, with the version and expiry that it had. See [WatchRequest.Expiries].
-	ChangeExpire ChangeKind = "expire"
 )
 
 // changeKinds is indexed by the kind in a response.
-var changeKinds = [256]ChangeKind{1: ChangePut, 2: ChangeDelete, 3: ChangeTouch, 4: ChangeExpire}
+var changeKinds = [256]ChangeKind{1: ChangePut, 2: ChangeDelete, 3: ChangeTouch, kindExpired: ChangeDelete}
 
-// Watch iterates over the changes of keys and prefixes, in batches of whole transactions. Expiry causes a change only
-// with [WatchRequest.Expiries].
+const kindExpired = 4
+
+// Watch iterates over the changes of keys and prefixes, in batches of whole transactions. An expiry is a delete.
 //
 //	for batch, err := range db.Watch(ctx, norikv.WatchRequest{Prefixes: []string{"config:"}, Initial: true}) {
 //		if err != nil {
@@ -93,23 +94,40 @@ var changeKinds = [256]ChangeKind{1: ChangePut, 2: ChangeDelete, 3: ChangeTouch,
 //		}
 //	}
 //
-// The watch starts with the loop, and ends when the loop is left or after an error. The end of ctx is such an error.
-// The first batch must arrive within the client's timeout; without Initial or Cursor, it is empty and marks the start.
-// Afterwards the watch reconnects without a time limit, and reports each interruption with an empty batch that is not
-// synced. A slow loop delays nothing else.
+// Without Initial or Cursor, the watch starts at this call, which waits for a node: the loop gets every write that
+// follows the call, even if it begins later. Its first batch is then empty, and marks the start. No stream stays open
+// until the loop begins, and the loop also reports an error of the call.
+//
+// The watch ends when the loop is left or after an error. The end of ctx is such an error. The first batch must arrive
+// within the client's timeout. Afterwards the watch reconnects without a time limit, and reports each interruption with
+// an empty batch that is not synced. A slow loop delays nothing else.
 func (c *Client) Watch(ctx context.Context, request WatchRequest) iter.Seq2[WatchBatch, error] {
-	refusal := c.checkCaller(ctx)
+	message, err := request.encode()
+	var first *WatchBatch
+	if err = cmp.Or(c.checkCaller(ctx), err); err == nil && !message.Initial && message.Cursor == "" {
+		w := watcher{client: c.core, request: proto.CloneOf(message)}
+		w.yield = func(batch WatchBatch, _ error) bool { first = &batch; return false }
+		err = w.run(ctx)
+	}
+	startedAt := time.Now()
 	return func(yield func(WatchBatch, error) bool) {
-		message, err := request.encode()
-		if err = cmp.Or(refusal, err); err == nil {
-			w := watcher{client: c.core, request: message, yield: yield}
-			err = w.run(ctx)
-		}
+		// The garbage collector must not close the client during a watch.
+		defer runtime.KeepAlive(c)
 		if err != nil {
 			yield(WatchBatch{}, err)
+			return
 		}
-		// The garbage collector must not close the client during a watch.
-		runtime.KeepAlive(c)
+		w := watcher{client: c.core, request: proto.CloneOf(message), yield: yield}
+		if first != nil {
+			batch := *first
+			batch.Synced = batch.Synced && time.Since(startedAt) <= outdatedAfter
+			if w.last, w.isConnected = new(WatchBatch), true; !w.deliver(batch) {
+				return
+			}
+		}
+		if err := w.run(ctx); err != nil {
+			yield(WatchBatch{}, err)
+		}
 	}
 }
 
@@ -133,7 +151,7 @@ func (r WatchRequest) encode() (*norikvpb.WatchRequest, error) {
 	}
 	message := &norikvpb.WatchRequest{
 		Initial:            r.Initial,
-		Expiries:           r.Expiries,
+		Expiries:           true,
 		Partial:            r.Partial,
 		Cursor:             cursor,
 		ProgressIntervalMs: uint32(interval.Milliseconds()),
@@ -160,7 +178,7 @@ func (r WatchRequest) encode() (*norikvpb.WatchRequest, error) {
 }
 
 // batchOf converts a response, and takes over its keys and values.
-func batchOf(response *norikvpb.WatchResponse, withExpiries bool) (WatchBatch, *Error) {
+func batchOf(response *norikvpb.WatchResponse) (WatchBatch, *Error) {
 	count, expiries := len(response.Kinds), response.ExpiriesMs
 	if len(response.Keys) != count || len(response.Values) != count || len(response.Terms) != count ||
 		len(response.Indexes) != count || (len(expiries) != 0 && len(expiries) != count) {
@@ -168,8 +186,8 @@ func batchOf(response *norikvpb.WatchResponse, withExpiries bool) (WatchBatch, *
 	}
 	changes := make([]Change, 0, count)
 	for i, kind := range response.Kinds {
-		change := Change{Kind: changeKinds[kind]}
-		if change.Kind == "" || (change.Kind == ChangeExpire && !withExpiries) {
+		change := Change{Kind: changeKinds[kind], Expired: kind == kindExpired}
+		if change.Kind == "" {
 			continue
 		}
 		change.Key = stringOf(response.Keys[i])

@@ -3,6 +3,7 @@ package norikv
 import (
 	"context"
 	"fmt"
+	"iter"
 	"reflect"
 	"slices"
 	"sync/atomic"
@@ -17,7 +18,8 @@ import (
 	"github.com/norikv/norikv/clients/go/norikvpb"
 )
 
-var anyKey = WatchRequest{All: true}
+// With a cursor, a watch has only the stream of its loop.
+var anyKey = WatchRequest{All: true, Cursor: "c0"}
 
 type watchStep struct {
 	WatchBatch
@@ -26,9 +28,13 @@ type watchStep struct {
 
 // watch runs a watch in the background. Its consumer is stalled until the test takes a step.
 func (w *network) watch(ctx context.Context, db *Client, request WatchRequest) <-chan watchStep {
+	return w.follow(func() iter.Seq2[WatchBatch, error] { return db.Watch(ctx, request) })
+}
+
+func (w *network) follow(open func() iter.Seq2[WatchBatch, error]) <-chan watchStep {
 	steps := make(chan watchStep)
 	go func() {
-		for batch, err := range db.Watch(ctx, request) {
+		for batch, err := range open() {
 			select {
 			case steps <- watchStep{batch, err}:
 			case <-w.Context().Done():
@@ -85,9 +91,9 @@ func TestWatchDecodesChangesAndDropsResponsesWithoutNews(t *testing.T) {
 		stream.send(`kinds: "\1\2\77\3" keys: ["a", "b", "c", "d"] values: ["v", "", "", ""] terms: [1, 1, 1, 2]
 			indexes: [3, 4, 5, 6] expiries_ms: [0, 0, 0, 9] cursor: "c1"`)
 		w.wantBatch(steps, WatchBatch{Cursor: "c1", Changes: []Change{
-			{ChangePut, Entry{Key: "a", Value: []byte("v"), Version: Version{1, 3}}},
-			{ChangeDelete, Entry{Key: "b", Version: Version{1, 4}}},
-			{ChangeTouch, Entry{Key: "d", Version: Version{2, 6}, ExpiresAt: time.UnixMilli(9)}},
+			{ChangePut, Entry{Key: "a", Value: []byte("v"), Version: Version{1, 3}}, false},
+			{ChangeDelete, Entry{Key: "b", Version: Version{1, 4}}, false},
+			{ChangeTouch, Entry{Key: "d", Version: Version{2, 6}, ExpiresAt: time.UnixMilli(9)}, false},
 		}})
 		stream.send(`cursor: "c1"`)
 		stream.send(`cursor: "c1" unreachable_groups: 2`)
@@ -134,7 +140,7 @@ func TestWatchResumesOnAnotherNodeAndReportsEachInterruptionOnce(t *testing.T) {
 
 func TestWatchTimesOutOnSilenceAtDoublingIntervalsButNotOnASlowConsumer(t *testing.T) {
 	simulate(t, oneNode, func(w *network) {
-		steps := w.watch(w.Context(), w.connect(), WatchRequest{Keys: shardKeys, ProgressInterval: time.Second})
+		steps := w.watch(w.Context(), w.connect(), WatchRequest{Keys: shardKeys, Cursor: "c0", ProgressInterval: time.Second})
 		for i, silence := range []time.Duration{3 * time.Second, 6 * time.Second, 12 * time.Second, 3 * time.Second} {
 			stream, want := w.nextWatch(), WatchBatch{Cursor: fmt.Sprint(i), Synced: i == 3}
 			stream.send(fmt.Sprintf("cursor: %q synced: %v", want.Cursor, want.Synced))
@@ -155,7 +161,7 @@ func TestOnlyTheFirstBatchHasADeadlineAndAFrozenNodeDoesNotUseItUp(t *testing.T)
 		publish(w.view(1, 1), w.nodes...)
 		w.links[0].frozen.Store(true)
 		ctx, cancel := context.WithCancel(w.Context())
-		steps := w.watch(ctx, db, WatchRequest{Keys: []string{"key"}})
+		steps := w.watch(ctx, db, WatchRequest{Keys: []string{"key"}, Cursor: "c0"})
 		slow := w.nextWatch()
 		time.Sleep(2*connectTimeout + tick)
 		slow.send(`cursor: "c" synced: true`)
@@ -289,15 +295,40 @@ func TestInvalidWatchIsRejected(t *testing.T) {
 	})
 }
 
-func TestWatchWithExpiriesDeliversThem(t *testing.T) {
+func TestAnExpiryIsAMarkedDelete(t *testing.T) {
 	simulate(t, oneNode, func(w *network) {
-		steps := w.watch(w.Context(), w.connect(), WatchRequest{Keys: []string{"l"}, Expiries: true})
+		steps := w.watch(w.Context(), w.connect(), WatchRequest{Keys: []string{"l"}})
 		stream := w.nextWatch()
+		if !stream.request.Expiries {
+			w.Error("the node was not asked to mark expiries")
+		}
 		stream.send(lockChange(4, 5) + `expiries_ms: 9 cursor: "c1"`)
 		w.wantBatch(steps, WatchBatch{Cursor: "c1", Changes: []Change{
-			{ChangeExpire, Entry{Key: "l", Version: Version{1, 5}, ExpiresAt: time.UnixMilli(9)}},
+			{ChangeDelete, Entry{Key: "l", Version: Version{1, 5}, ExpiresAt: time.UnixMilli(9)}, true},
 		}})
 	})
+}
+
+func TestAWatchStartsAtItsCallAndHoldsNoStreamUntilItsLoop(t *testing.T) {
+	for _, pause := range []time.Duration{0, time.Minute} {
+		simulate(t, oneNode, func(w *network) {
+			db := w.connect()
+			var batches iter.Seq2[WatchBatch, error]
+			called := start(func() error { batches = db.Watch(w.Context(), WatchRequest{All: true}); return nil })
+			stream := w.nextWatch()
+			stream.send(`cursor: "start" synced: true`)
+			<-called
+			<-stream.Context().Done()
+			time.Sleep(pause)
+			steps := w.follow(func() iter.Seq2[WatchBatch, error] { return batches })
+			w.wantBatch(steps, WatchBatch{Cursor: "start", Synced: pause == 0})
+			if stream = w.nextWatch(); stream.request.Cursor != "start" || stream.request.Initial {
+				w.Errorf("the loop sent %v", stream.request)
+			}
+			stream.send(`cursor: "next" synced: true`)
+			w.wantBatch(steps, WatchBatch{Cursor: "next", Synced: true})
+		})
+	}
 }
 
 func TestBufferedBatchesAreNotSyncedAfterAPauseOfTheConsumer(t *testing.T) {
@@ -343,7 +374,7 @@ func TestRunningWatchEndsOnlyWhenItsClusterStaysReplaced(t *testing.T) {
 
 // hedgedWatch starts a watch whose first stream stays silent until a second one is open.
 func (w *network) hedgedWatch() (<-chan watchStep, [2]*nodeWatch) {
-	steps := w.watch(w.Context(), w.connect(), WatchRequest{Keys: shardKeys, ProgressInterval: time.Second})
+	steps := w.watch(w.Context(), w.connect(), WatchRequest{Keys: shardKeys, Cursor: "c0", ProgressInterval: time.Second})
 	return steps, [2]*nodeWatch{w.nextWatch(), w.nextWatch()}
 }
 

@@ -76,6 +76,9 @@ func (w *watcher) run(ctx context.Context) error {
 	defer context.AfterFunc(c.lifetime, func() { end(errClosed) })()
 	w.firstBatch = time.AfterFunc(c.timeout, func() { end(errNoFirstBatch) })
 	defer w.firstBatch.Stop()
+	if w.last != nil {
+		w.firstBatch.Stop()
+	}
 	defer w.closeSlow()
 	for {
 		failure := w.stream(ctx)
@@ -152,7 +155,7 @@ func (w *watcher) stream(ctx context.Context) (failure *Error) {
 		if err = cmp.Or(err, call.ctx.Err(), w.client.lifetime.Err()); err != nil {
 			return w.failureOf(call, err)
 		}
-		batch, failure := batchOf(response, w.request.Expiries)
+		batch, failure := batchOf(response)
 		if batch.Synced && !isRegistered {
 			isRegistered = true
 			w.register(call.end)

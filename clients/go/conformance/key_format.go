@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"strconv"
 	"time"
 
@@ -10,7 +11,7 @@ import (
 
 var keyParts = map[string]norikv.KeyPart{
 	"<text>": norikv.KeyText, "<tag>": norikv.KeyTag, "<integer>": norikv.KeyInteger, "<float>": norikv.KeyFloat,
-	"<date>": norikv.KeyDate,
+	"<date>": norikv.KeyDate, "<int64>": norikv.KeyInt64,
 }
 
 func keyFormat(ctx context.Context, db *norikv.Client, r request) (response, error) {
@@ -24,10 +25,14 @@ func keyFormat(ctx context.Context, db *norikv.Client, r request) (response, err
 		}
 	}
 	next := func(text string) any {
-		integer, _ := strconv.ParseInt(text, 10, 64)
+		integer, err := strconv.ParseInt(text, 10, 64)
+		if errors.Is(err, strconv.ErrRange) && parts[len(values)] == norikv.KeyInt64 {
+			// No int64 holds it, so the format must refuse it as text.
+			return text
+		}
 		float, _ := strconv.ParseFloat(text, 64)
 		instant := time.UnixMilli(integer).In(time.FixedZone("", 7200))
-		return []any{text, text, integer, float, instant}[parts[len(values)]]
+		return []any{text, text, integer, float, instant, integer}[parts[len(values)]]
 	}
 	for _, text := range r.Parts {
 		values = append(values, next(text))
@@ -41,6 +46,10 @@ func keyFormat(ctx context.Context, db *norikv.Client, r request) (response, err
 		keys, err := format.Range(norikv.KeyBounds{From: bounds["from"], To: bounds["to"], Before: bounds["before"]}, values...)
 		if err != nil {
 			return nil, err
+		}
+		if r.Delete {
+			deleted, err := db.DeleteRange(ctx, keys)
+			return response{"deleted": deleted}, err
 		}
 		return counted(db.Count(ctx, keys))
 	}

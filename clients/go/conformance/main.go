@@ -6,6 +6,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"log"
 	"math"
 	"os"
@@ -68,6 +69,7 @@ type request struct {
 	Layout []string          `json:"layout"`
 	Parts  []string          `json:"parts"`
 	Text   *string           `json:"text"`
+	Delete bool              `json:"delete"`
 	Bounds map[string]string `json:"bounds"`
 
 	Checks []check      `json:"checks"`
@@ -81,7 +83,6 @@ type request struct {
 	Name               string   `json:"name"`
 	Prefixes           [][]byte `json:"prefixes"`
 	Initial            bool     `json:"initial"`
-	Expiries           bool     `json:"expiries"`
 	Partial            bool     `json:"partial"`
 	Cursor             string   `json:"cursor"`
 	ProgressIntervalMs int      `json:"progressIntervalMs"`
@@ -451,9 +452,9 @@ func batch(ctx context.Context, db *norikv.Client, r request) (response, error) 
 			return nil, err
 		}
 	}
-	do := db.Batch
+	do := db.WriteEach
 	if r.Atomic {
-		do = db.Atomic
+		do = db.Batch
 	}
 	done, err := do(ctx, operations...)
 	results := make([]response, len(done))
@@ -464,6 +465,14 @@ func batch(ctx context.Context, db *norikv.Client, r request) (response, error) 
 		}
 	}
 	return response{"results": results}, err
+}
+
+// logged returns what logging an error with its causes would print.
+func logged(err error) (text string) {
+	for ; err != nil; err = errors.Unwrap(err) {
+		text += fmt.Sprintf("%+v\n", err)
+	}
+	return text
 }
 
 // notNil keeps an empty value from being encoded as JSON null.
@@ -505,7 +514,7 @@ func main() {
 				err = &norikv.Error{Code: "CALLBACK", Message: err.Error()}
 			}
 			if known := (*norikv.Error)(nil); errors.As(err, &known) {
-				failure := response{"code": known.Code, "message": known.Message}
+				failure := response{"code": known.Code, "message": known.Message, "logged": logged(err)}
 				if known.Key != "" {
 					failure["key"] = []byte(known.Key)
 				}

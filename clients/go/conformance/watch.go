@@ -26,8 +26,8 @@ func openWatch(ctx context.Context, db *norikv.Client, r request) *watch {
 	w := &watch{batches: make(chan norikv.WatchBatch), cancel: cancel}
 	selection := norikv.WatchRequest{
 		Keys: stringsOf(r.Keys), Prefixes: stringsOf(r.Prefixes), Initial: r.Initial, Cursor: r.Cursor,
-		ProgressInterval: time.Duration(r.ProgressIntervalMs) * time.Millisecond, Expiries: r.Expiries,
-		All: r.Keys == nil && r.Prefixes == nil, Partial: r.Partial,
+		ProgressInterval: time.Duration(r.ProgressIntervalMs) * time.Millisecond,
+		All:              r.Keys == nil && r.Prefixes == nil, Partial: r.Partial,
 	}
 	batches := db.Watch(ctx, selection)
 	read := func() {
@@ -69,6 +69,9 @@ func useWatch(ctx context.Context, db *norikv.Client, r request) (response, erro
 	for i, change := range batch.Changes {
 		changes[i] = valueOf(change.Entry)
 		changes[i]["kind"], changes[i]["key"] = change.Kind, []byte(change.Key)
+		if change.Expired {
+			changes[i]["expired"] = true
+		}
 		if change.Kind != norikv.ChangePut {
 			delete(changes[i], "value")
 		}

@@ -33,7 +33,7 @@ func (db store) capacity(name string, job ycsbJob, duration time.Duration) any {
 			// A write stall can outlast the default deadline.
 			ctx, cancel := context.WithTimeout(ctx, 2*time.Minute)
 			defer cancel()
-			_, err := db.sdk.Batch(ctx, puts...)
+			_, err := db.sdk.WriteEach(ctx, puts...)
 			return err
 		}, eachKey(batches))
 	case "overwrite":

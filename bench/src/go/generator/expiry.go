@@ -40,7 +40,7 @@ func (l expiryLoad) workloads() map[string]workload {
 
 // awaitSweeps returns the milliseconds until a new watch is synced, which it is not while expiry events are late.
 func (l expiryLoad) awaitSweeps(time.Duration) any {
-	began, request := time.Now(), norikv.WatchRequest{Prefixes: []string{freshPrefix()}, Expiries: true}
+	began, request := time.Now(), norikv.WatchRequest{Prefixes: []string{freshPrefix()}}
 	for batch, err := range l.watcher().Watch(context.Background(), request) {
 		if must(batch, err).Synced {
 			break
@@ -64,13 +64,13 @@ func (l expiryLoad) watch(prefix string, count int, first time.Time) (complete c
 		log.Fatalf("only %d of %d expiry events arrived", received.Load(), count)
 	})
 	go func() {
-		for batch, err := range l.watcher().Watch(ctx, norikv.WatchRequest{Prefixes: []string{prefix}, Expiries: true}) {
+		for batch, err := range l.watcher().Watch(ctx, norikv.WatchRequest{Prefixes: []string{prefix}}) {
 			if ctx.Err() != nil {
 				return
 			}
 			arrived := time.Now()
 			for _, change := range must(batch, err).Changes {
-				if change.Kind != norikv.ChangeExpire {
+				if !change.Expired {
 					continue
 				}
 				index := indexOf(change.Key[len(prefix):])

@@ -5,6 +5,7 @@ import com.google.gson.JsonElement;
 import com.google.gson.JsonNull;
 import com.google.gson.JsonObject;
 import com.google.gson.JsonParser;
+import com.google.gson.JsonPrimitive;
 import io.github.norikv.Consistency;
 import io.github.norikv.Delete;
 import io.github.norikv.Entry;
@@ -89,9 +90,20 @@ final class ConformanceDriver {
     return ifVersion == null ? put : put.ifVersion(ifVersion);
   }
 
+  /** Executes a request in a function. Unlike other requests, a watchOpen reports its own error. */
+  static void executeOnClient(NoriClient client, JsonObject request) {
+    execute(client, request);
+    if (request.get("op").getAsString().equals("watchOpen")) new CoordinationRequests(request).checkWatchOpened();
+  }
+
+  private static void executeInUpdate(NoriClient client, JsonObject request) {
+    if (request.has("outside")) client.outside(() -> execute(client, request.getAsJsonObject("outside")));
+    if (request.get("client") instanceof JsonObject call) executeOnClient(client, call);
+  }
+
   private static Update increment(NoriClient client, JsonObject request) {
     Update update = Update.ofBytes(bytes(request.get("key")), found -> {
-      if (request.has("outside")) execute(client, request.getAsJsonObject("outside"));
+      executeInUpdate(client, request);
       if (isSet(request, "fail")) throw CALLBACK_FAILURE;
       long count = found.map(entry -> Long.parseLong(entry.value())).orElse(0L);
       return Long.toString(count + 1).getBytes(StandardCharsets.UTF_8);
@@ -243,7 +255,7 @@ final class ConformanceDriver {
         if (!request.has("action")) return json(db.update(increment(client, request)));
         var action = request.get("action").getAsString().equals("keep") ? UpdateAction.keep() : UpdateAction.delete();
         return jsonOrAbsent(db.compute(bytes(request.get("key")), found -> {
-          if (request.has("outside")) execute(client, request.getAsJsonObject("outside"));
+          executeInUpdate(client, request);
           return action;
         }));
       }
@@ -295,7 +307,7 @@ final class ConformanceDriver {
   }
 
   private static JsonObject responseOrError(JsonObject request) {
-    String name = request.has("client") ? request.get("client").getAsString() : "";
+    String name = request.get("client") instanceof JsonPrimitive text ? text.getAsString() : "";
     var response = new JsonObject();
     Scope span = activateSpan(request);
     if (isSet(request, "cancelled")) Thread.currentThread().interrupt();

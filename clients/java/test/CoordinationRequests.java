@@ -88,7 +88,7 @@ final class CoordinationRequests {
       case "touch" -> response.addProperty("found", db.touch(touch()));
       case "watchOpen" -> openWatch(db);
       case "watchNext" -> {
-        if (WATCH_ERRORS.containsKey(text("name"))) throw WATCH_ERRORS.get(text("name"));
+        checkWatchOpened();
         response = json(WATCHERS.get(text("name")).next());
       }
       case "watchClose" -> Optional.ofNullable(WATCHERS.get(text("name"))).ifPresent(Watcher::close);
@@ -177,6 +177,10 @@ final class CoordinationRequests {
   }
 
   // Watches.
+
+  void checkWatchOpened() {
+    if (WATCH_ERRORS.containsKey(text("name"))) throw WATCH_ERRORS.get(text("name"));
+  }
 
   private void openWatch(NoriClient db) {
     WATCH_ERRORS.remove(text("name"));

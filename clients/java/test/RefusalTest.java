@@ -34,7 +34,7 @@ final class RefusalTest {
       Map.entry(NoriClient.class, "get! getAsync! getAll getEach put! putAsync! delete! deleteAsync! deletePrefix!"
           + " deleteRange batch batchAsync writeAll update! updateAsync! compute! computeAsync! txn txnAsync increment!"
           + " incrementAsync! incrementWithExpiry incrementWithExpiryAsync touch! touchAsync! lock! lockAsync"
-          + " tryLock! tryLockAsync snapshotPrefix! snapshotPrefixAsync! withTimeout withConsistency"),
+          + " tryLock! tryLockAsync snapshotPrefix! snapshotPrefixAsync! withTimeout withConsistency outside"),
       Map.entry(NoriSnapshot.class, "get! getAsync! getAll"),
       Map.entry(NoriTransaction.class, "get! getWithExpiry! getAll put! delete! increment! touch! write check"),
       Map.entry(Scan.class, "prefix! from after before range"),

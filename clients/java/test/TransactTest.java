@@ -2,7 +2,6 @@ package io.github.norikv;
 
 import static io.github.norikv.Checks.builder;
 import static io.github.norikv.Checks.check;
-import static io.github.norikv.Checks.eventually;
 import static io.github.norikv.Checks.fails;
 import static io.github.norikv.Checks.inThread;
 import static java.util.concurrent.CompletableFuture.completedFuture;
@@ -10,7 +9,6 @@ import static java.util.concurrent.CompletableFuture.completedFuture;
 import io.github.norikv.NoriException.Code;
 import io.github.norikv.ScriptedNode.Row;
 import io.github.norikv.v1.GetResponse;
-import io.github.norikv.v1.TxnFailure.Reason;
 import io.github.norikv.v1.TxnResponse;
 import java.io.IOException;
 import java.time.Duration;
@@ -49,20 +47,6 @@ final class TransactTest {
 
   private static boolean isTxn(Row row) {
     return row.frame().getKinds().byteAt(row.at()) >= 5;
-  }
-
-  /** Rejects each write that depends on a read. */
-  private static void conflict(Row row) {
-    if (isTxn(row) && row.txn().getChecksCount() > 0) row.reject(Reason.REASON_CHECK, 0);
-    else if (!isTxn(row) && !row.isGet()) row.refuse(Code.ALREADY_EXISTS);
-    else serve(row);
-  }
-
-  private static Object readAndWrite(NoriTransaction tx, Runnable between) {
-    tx.get("key");
-    between.run();
-    tx.put("order", "");
-    return "";
   }
 
   private static void says(NoriException error, String pattern) {
@@ -204,81 +188,60 @@ final class TransactTest {
     }
   }
 
-  static void everyFormStopsAtItsSecondConflictWithItself(ScriptedNode node) {
-    node.onRow = TransactTest::conflict;
+  static void everyFormRefusesEveryCallOfItsOwnClient(ScriptedNode node) {
+    node.onRow = TransactTest::serve;
     try (NoriClient client = builder(node).connect()) {
       NoriClient db = client.withMaxAttempts(3);
-      List<Runnable> writes = List.of(() -> client.increment("key"), () -> db.incrementAsync("key").join(),
-          () -> db.transactAsync(tx -> {
-            tx.put("key", "");
-            return null;
-          }).join(),
-          () -> db.computeAsync("other", found -> {
-            db.increment("key");
-            return UpdateAction.keep();
-          }).join());
-      for (Runnable write : writes) {
-        var runs = new AtomicInteger();
-        Function<Optional<Entry>, String> change = found -> {
-          runs.incrementAndGet();
-          write.run();
-          return "";
-        };
-        Runnable between = () -> change.apply(Optional.empty());
-        for (NoriException error : List.of(fails(Code.INVALID_ARGUMENT, () -> db.update("key", change)),
-            fails(Code.INVALID_ARGUMENT, db.updateAsync("key", change)),
-            fails(Code.INVALID_ARGUMENT, () -> db.transact(tx -> readAndWrite(tx, between))),
-            fails(Code.INVALID_ARGUMENT, db.transactAsync(tx -> readAndWrite(tx, between))))) {
-          says(error, "\"key\".*were applied\\..*tx");
-        }
-        check(runs.get() == 8, "each call runs twice");
-      }
-      NoriException error = fails(Code.CONFLICT, db.transactAsync(tx -> readAndWrite(tx, () -> db.increment("log"))));
-      says(error, "maxAttempts 3\\. The function's writes .*\"log\", were applied. Conflict on key \"key\"");
-    }
-  }
-
-  static void aWriteInFlightCountsUnlessItIsRejected(ScriptedNode node) {
-    try (NoriClient db = builder(node).connect()) {
-      for (boolean isApplied : List.of(true, false)) {
-        var thread = new CompletableFuture<Thread>();
-        var call = db.withMaxAttempts(2).transactAsync(tx -> {
-          thread.complete(Thread.currentThread());
-          return readAndWrite(tx, () -> db.putAsync("key", ""));
-        });
-        for (int run = 0; run < 2; run++) {
-          serve(node.next());
-          Row put = node.next();
-          node.next().reject(Reason.REASON_CHECK, 0);
-          eventually("the call waits for the put", () -> thread.join().getState() == Thread.State.TIMED_WAITING);
-          if (isApplied) put.succeed();
-          else put.refuse(Code.PERMISSION_DENIED);
-        }
-        says(fails(isApplied ? Code.INVALID_ARGUMENT : Code.CONFLICT, call), isApplied ? "were applied" : "Any writes");
-      }
-    }
-  }
-
-  static void otherCallersNeverCount(ScriptedNode node) {
-    node.onRow = TransactTest::conflict;
-    var pool = new ForkJoinPool(1);
-    try (NoriClient client = builder(node).connect(); NoriClient other = builder(node).connect()) {
-      NoriClient db = client.withMaxAttempts(3);
-      Runnable write = () -> db.increment("key");
-      Runnable inQueuedTask = () -> {
-        pool.execute(write);
-        ForkJoinTask.helpQuiesce();
+      Scan made = db.scan().prefix("a");
+      List<Runnable> calls = List.of(() -> client.get("a"), () -> db.putAsync("a", ""), () -> db.increment("a"),
+          () -> db.getAll(List.of("a", "b")), () -> db.getEach(List.of("a")), made::iterator, made::count, made::page,
+          db::snapshot, db::snapshotAsync, () -> db.snapshotPrefixAsync("a"), () -> db.deletePrefix("a"),
+          () -> db.deleteRange(made), () -> db.batch(List.of()), () -> db.writeAll(List.of()),
+          () -> db.txn(Txn.create()), () -> db.update("a", found -> ""), () -> db.transactAsync(tx -> null),
+          () -> db.computeAsync("a", found -> UpdateAction.keep()), () -> db.watch().key("a").open(),
+          () -> db.lock("a"), () -> db.tryLockAsync(LockRequest.of("a")));
+      Function<Object, UpdateAction> callAll = ignored -> {
+        for (Runnable call : calls) says(fails(Code.INVALID_ARGUMENT, call), "tx.*outside");
+        return UpdateAction.keep();
       };
-      for (Runnable rival : List.of(() -> other.increment("key"), () -> inThread(write).join(), inQueuedTask)) {
-        pool.submit(() -> {
-          says(fails(Code.CONFLICT, () -> db.transact(tx -> readAndWrite(tx, rival))), "Any writes .* remain");
-          check(OwnWrites.track(db.session, Request.put(Put.of("key", ""))) == null, "the thread keeps nothing");
-        }).join();
-      }
-      pool.submit(() -> fails(Code.INVALID_ARGUMENT, () -> db.transact(tx -> readAndWrite(tx, write)))).join();
-    } finally {
-      pool.shutdown();
+      db.compute("key", callAll::apply);
+      db.computeAsync("key", callAll::apply).join();
+      node.onRow = node.rows::add;
+      db.transact(callAll::apply);
+      db.transactAsync(callAll::apply).join();
+      db.getAsync("last");
+      check(node.next().key().equals("last") && node.feeds.isEmpty(), "nothing was sent");
     }
+  }
+
+  static void onlyTheFunctionsOwnCallsAreRefused(ScriptedNode node) {
+    node.onRow = TransactTest::serve;
+    try (NoriClient db = builder(node).connect(); NoriClient other = builder(node).connect();
+        NoriSnapshot snapshot = db.snapshot(); var pool = new ForkJoinPool(1)) {
+      Runnable refused = () -> fails(Code.INVALID_ARGUMENT, () -> db.increment("key"));
+      pool.submit(() -> {
+        db.transactVoid(tx -> {
+          other.increment("key");
+          snapshot.get("key");
+          db.outside(() -> db.increment("key"));
+          db.outside(() -> db.transact(inner -> run(refused)));
+          other.outside(() -> run(refused));
+          other.transact(inner -> run(refused));
+          other.transactAsync(inner -> run(refused)).join();
+          inThread(() -> db.increment("key")).join();
+          var queued = pool.submit(() -> db.increment("key"));
+          ForkJoinTask.helpQuiesce();
+          queued.join();
+          refused.run();
+        });
+        db.increment("key");
+      }).join();
+    }
+  }
+
+  private static String run(Runnable task) {
+    task.run();
+    return "";
   }
 
   static void aReadAtTheDeadlineReportsItsCause(ScriptedNode node) {

@@ -11,16 +11,15 @@ import io.github.norikv.ReadView;
 import io.github.norikv.TransactResult;
 import io.github.norikv.Version;
 import java.util.Optional;
-import java.util.concurrent.CompletableFuture;
 import java.util.function.Function;
 
 final class ViewSteps {
-  private final NoriClient outside;
+  private final NoriClient client;
   private final JsonObject request;
   private int runs;
 
-  ViewSteps(NoriClient outside, JsonObject request) {
-    this.outside = outside;
+  ViewSteps(NoriClient client, JsonObject request) {
+    this.client = client;
     this.request = request;
   }
 
@@ -58,10 +57,7 @@ final class ViewSteps {
     boolean isListed =
         step.has("inRuns") ? step.getAsJsonArray("inRuns").contains(new JsonPrimitive(runs)) : runs == 1;
     if (!isListed && !ConformanceDriver.isSet(step, "always")) return;
-    Runnable call = () -> ConformanceDriver.execute(outside, step.getAsJsonObject("request"));
-    boolean isDetached = ConformanceDriver.isSet(step, "detached");
-    if (isDetached) CompletableFuture.runAsync(call, task -> new Thread(task).start()).join();
-    else call.run();
+    client.outside(() -> ConformanceDriver.execute(client, step.getAsJsonObject("request")));
   }
 
   private JsonArray run(ReadView view) {
@@ -89,6 +85,7 @@ final class ViewSteps {
         return ConformanceDriver.read(get, view::getAll, view.scan(), step);
       }
       case "outside" -> executeOutside(step);
+      case "client" -> ConformanceDriver.executeOnClient(client, step.getAsJsonObject("request"));
       case "add" -> {
         String key = ConformanceDriver.text(step.get("key"));
         long value = Long.parseLong(view.get(key).map(Entry::value).orElse("0"));

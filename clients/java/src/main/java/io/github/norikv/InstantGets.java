@@ -9,17 +9,9 @@ import java.util.Optional;
 final class InstantGets {
   private InstantGets() {}
 
+  /** Uses one read-only transaction if the keys and their values fit in one, and otherwise a snapshot. */
   static List<Optional<Entry>> read(Session session, List<ByteString> keys, Consistency consistency, long timeoutMs) {
     keys.forEach(Request::checkKey);
-    var recorder = ClientReads.Recorder.of(session);
-    List<Optional<Entry>> found = fetch(session, keys, consistency, timeoutMs);
-    for (int i = 0; i < keys.size(); i++) recorder.add(keys.get(i), found.get(i).map(Entry::version).orElse(null));
-    return found;
-  }
-
-  /** Uses one read-only transaction if the keys and their values fit in one, and otherwise a snapshot. */
-  private static List<Optional<Entry>> fetch(Session session, List<ByteString> keys, Consistency consistency,
-      long timeoutMs) {
     String traceparent = Tracing.traceparent();
     if (keys.size() <= TxnCodec.OPERATIONS_MAX) {
       try {

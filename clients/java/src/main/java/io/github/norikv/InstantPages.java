@@ -21,7 +21,6 @@ final class InstantPages implements ScanSource {
   private final long limit;
   private final Restarts restarts = new Restarts();
   private ScanRequest first = ScanRequest.getDefaultInstance();
-  private ClientReads.@Nullable Recorder recorder;
   private volatile @Nullable SnapshotPages pages;
   private volatile boolean isClosed;
   private boolean wasFirstPage;
@@ -68,7 +67,6 @@ final class InstantPages implements ScanSource {
 
   private ScanResponse open(@Nullable String traceparent) {
     Session session = direct.session();
-    recorder = ClientReads.Recorder.of(session);
     pages = null;
     ScanResponse page = direct.fetch(first, traceparent).get();
     if (page.getView().isEmpty()) return page;
@@ -81,7 +79,6 @@ final class InstantPages implements ScanSource {
 
   private ScanResponse note(ScanResponse page) {
     if (page.getEntriesCount() > 0) lastKey = page.getEntries(page.getEntriesCount() - 1).getKey();
-    if (!first.getKeysOnly()) recorder.addAll(page);
     return page;
   }
 

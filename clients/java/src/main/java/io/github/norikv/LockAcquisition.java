@@ -54,12 +54,7 @@ final class LockAcquisition<R> {
 
   private LockAcquisition(LockCalls calls, Function<NoriLock, R> toResult, @Nullable R whenHeld) {
     this.calls = calls;
-    // The claims are sent from the event loop, which belongs to no function.
-    List<ClientReads> runs = OwnWrites.runsOf(calls.session());
-    this.toResult = lock -> {
-      for (ClientReads run : runs) run.noteWritten(new OwnWrites.Key(calls.request().key, false));
-      return toResult.apply(lock);
-    };
+    this.toResult = toResult;
     this.whenHeld = whenHeld;
     polls = calls.session().lockPolls;
     timer = calls.timer();

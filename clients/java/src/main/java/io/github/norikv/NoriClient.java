@@ -98,12 +98,32 @@ public final class NoriClient implements AutoCloseable {
     return new NoriClient(session, timeoutMs, consistency, maxAttempts);
   }
 
+  /**
+   * Lets the function of a transaction or update call this client: {@code db.outside(() -> db.increment("runs"))}. Such
+   * a call is independent: the commit does not check what it has read, a rollback does not undo it, and each run
+   * repeats it.
+   *
+   * @param <R> the result
+   * @param <E> the checked exception, if any
+   * @param calls runs at once, on this thread
+   * @return its result
+   * @throws E if it throws that
+   */
+  public <R extends @Nullable Object, E extends Throwable> R outside(ScopedValue.CallableOp<R, E> calls) throws E {
+    return OwnCalls.outside(session, calls);
+  }
+
+  /** Every operation starts here. An asynchronous one throws too, because its future may be ignored. */
+  private Session checked() {
+    return OwnCalls.check(session);
+  }
+
   private <R> R call(Request<R> request) {
-    return session.start(request, Time.after(timeoutMs), Tracing.traceparent()).await();
+    return checked().start(request, Time.after(timeoutMs), Tracing.traceparent()).await();
   }
 
   private <R> CompletableFuture<R> callAsync(Request<R> request) {
-    return session.startAsync(request, Time.after(timeoutMs), Tracing.traceparent());
+    return checked().startAsync(request, Time.after(timeoutMs), Tracing.traceparent());
   }
 
   // Reading.
@@ -115,7 +135,7 @@ public final class NoriClient implements AutoCloseable {
    * @return the entry, or empty if the key does not exist
    */
   public Optional<Entry> get(String key) {
-    return call(ClientReads.get(session, Bytes.of(key), consistency));
+    return call(Request.get(Bytes.of(key), consistency));
   }
 
   /**
@@ -125,7 +145,7 @@ public final class NoriClient implements AutoCloseable {
    * @return the entry, or empty if the key does not exist
    */
   public Optional<Entry> get(byte[] key) {
-    return call(ClientReads.get(session, Bytes.of(key), consistency));
+    return call(Request.get(Bytes.of(key), consistency));
   }
 
   /**
@@ -148,7 +168,7 @@ public final class NoriClient implements AutoCloseable {
    * @return a future of the entry, which is empty if the key does not exist
    */
   public CompletableFuture<Optional<Entry>> getAsync(String key) {
-    return callAsync(ClientReads.get(session, Bytes.of(key), consistency));
+    return callAsync(Request.get(Bytes.of(key), consistency));
   }
 
   /**
@@ -158,7 +178,7 @@ public final class NoriClient implements AutoCloseable {
    * @return a future of the entry, which is empty if the key does not exist
    */
   public CompletableFuture<Optional<Entry>> getAsync(byte[] key) {
-    return callAsync(ClientReads.get(session, Bytes.of(key), consistency));
+    return callAsync(Request.get(Bytes.of(key), consistency));
   }
 
   /**
@@ -169,7 +189,7 @@ public final class NoriClient implements AutoCloseable {
    */
   public Map<String, Entry> getAll(Collection<String> keys) {
     if (keys.size() <= 1 || consistency.message == Consistency.STALE.message) return getEach(keys);
-    return byKey(InstantGets.read(session, keys.stream().distinct().map(Bytes::of).toList(), consistency, timeoutMs));
+    return byKey(InstantGets.read(checked(), keys.stream().distinct().map(Bytes::of).toList(), consistency, timeoutMs));
   }
 
   /**
@@ -179,8 +199,8 @@ public final class NoriClient implements AutoCloseable {
    * @return the entries that exist, in the order of {@code keys}
    */
   public Map<String, Entry> getEach(Collection<String> keys) {
-    var gets = keys.stream().distinct().map(key -> ClientReads.get(session, Bytes.of(key), consistency)).toList();
-    return byKey(Bulk.run(session, gets, timeoutMs));
+    var gets = keys.stream().distinct().map(key -> Request.get(Bytes.of(key), consistency)).toList();
+    return byKey(Bulk.run(checked(), gets, timeoutMs));
   }
 
   static Map<String, Entry> byKey(List<Optional<Entry>> entries) {
@@ -219,7 +239,7 @@ public final class NoriClient implements AutoCloseable {
    */
   @CheckReturnValue
   public CompletableFuture<NoriSnapshot> snapshotAsync() {
-    return NoriSnapshot.openAsync(session, timeoutMs, ByteString.EMPTY, consistency);
+    return NoriSnapshot.openAsync(checked(), timeoutMs, ByteString.EMPTY, consistency);
   }
 
   /**
@@ -254,7 +274,7 @@ public final class NoriClient implements AutoCloseable {
    */
   @CheckReturnValue
   public CompletableFuture<NoriSnapshot> snapshotPrefixAsync(String prefix) {
-    return NoriSnapshot.openAsync(session, timeoutMs, snapshotted(Bytes.of(prefix)), consistency);
+    return NoriSnapshot.openAsync(checked(), timeoutMs, snapshotted(Bytes.of(prefix)), consistency);
   }
 
   /**
@@ -265,7 +285,7 @@ public final class NoriClient implements AutoCloseable {
    */
   @CheckReturnValue
   public CompletableFuture<NoriSnapshot> snapshotPrefixAsync(byte[] prefix) {
-    return NoriSnapshot.openAsync(session, timeoutMs, snapshotted(Bytes.of(prefix)), consistency);
+    return NoriSnapshot.openAsync(checked(), timeoutMs, snapshotted(Bytes.of(prefix)), consistency);
   }
 
   private static ByteString snapshotted(ByteString prefix) {
@@ -273,7 +293,7 @@ public final class NoriClient implements AutoCloseable {
   }
 
   private NoriSnapshot openSnapshot(ByteString prefix) {
-    var view = SnapshotView.open(session, timeoutMs, prefix, consistency, Tracing.traceparent());
+    var view = SnapshotView.open(checked(), timeoutMs, prefix, consistency, Tracing.traceparent());
     return new NoriSnapshot(session, timeoutMs, view);
   }
 
@@ -444,7 +464,7 @@ public final class NoriClient implements AutoCloseable {
   }
 
   private long deleteKeys(ScanRequest.Builder range) {
-    return new PrefixDelete(session, range, consistency, timeoutMs).run();
+    return new PrefixDelete(checked(), range, consistency, timeoutMs).run();
   }
 
   /**
@@ -484,7 +504,7 @@ public final class NoriClient implements AutoCloseable {
    * @return the result of each write
    */
   public List<WriteResult> writeAll(Collection<? extends Write> writes) {
-    return Bulk.run(session, writes.stream().map(Request::write).toList(), timeoutMs);
+    return Bulk.run(checked(), writes.stream().map(Request::write).toList(), timeoutMs);
   }
 
   /**
@@ -501,7 +521,8 @@ public final class NoriClient implements AutoCloseable {
   /**
    * Reads a key, calls the function, and writes its result if the key is unchanged. Otherwise it starts again, until
    * the timeout. The function may run several times. If it throws, nothing is written and its exception propagates.
-   * The key keeps its expiry, unless the update has {@link Update#ttl} or {@link Update#persist}.
+   * The key keeps its expiry, unless the update has {@link Update#ttl} or {@link Update#persist}. The function may
+   * call this client only through {@link #outside}.
    *
    * @param update the key, function and time to live
    * @return the stored entry
@@ -532,7 +553,7 @@ public final class NoriClient implements AutoCloseable {
   }
 
   private UpdateLoop<Entry> updateLoop(Update update) {
-    return new UpdateLoop<>(session, update.key, update.decide, Optional::orElseThrow, consistency, timeoutMs,
+    return new UpdateLoop<>(checked(), update.key, update.decide, Optional::orElseThrow, consistency, timeoutMs,
         maxAttempts);
   }
 
@@ -581,7 +602,7 @@ public final class NoriClient implements AutoCloseable {
   }
 
   private UpdateLoop<Optional<Entry>> computeLoop(ByteString key, Function<Optional<Entry>, UpdateAction> change) {
-    return new UpdateLoop<>(session, key, change, Function.identity(), consistency, timeoutMs, maxAttempts);
+    return new UpdateLoop<>(checked(), key, change, Function.identity(), consistency, timeoutMs, maxAttempts);
   }
 
   // Transactions and counters.
@@ -592,8 +613,8 @@ public final class NoriClient implements AutoCloseable {
    * interrupt the function, but fails its next request or the commit.
    *
    * <p>If the function returns a future, or a collection with futures, the commit waits for them, and their failure
-   * counts as its exception. A lazy result, such as a stream, is {@link NoriException.Code#INVALID_ARGUMENT}. So is the
-   * second conflict with a write that the function makes through this client instead of its argument.
+   * counts as its exception. A lazy result, such as a stream, is {@link NoriException.Code#INVALID_ARGUMENT}. So is any
+   * call of this client or its views on the function's thread: use the function's argument, or {@link #outside}.
    *
    * @param <R> the function's result
    * @param <E> the function's checked exception, if any
@@ -616,7 +637,7 @@ public final class NoriClient implements AutoCloseable {
    */
   public <R extends @Nullable Object, E extends Exception> TransactResult<R> transactWithVersions(
       NoriTransaction.Work<R, E> work) throws E {
-    return new TransactLoop(session, timeoutMs, maxAttempts, consistency).run(work);
+    return new TransactLoop(checked(), timeoutMs, maxAttempts, consistency).run(work);
   }
 
   /**
@@ -643,7 +664,7 @@ public final class NoriClient implements AutoCloseable {
    * @return a future of the result of the last run, or of its exception
    */
   public <R extends @Nullable Object> CompletableFuture<R> transactAsync(NoriTransaction.Work<R, ?> work) {
-    return new TransactLoop(session, timeoutMs, maxAttempts, consistency).runAsync(work, TransactResult::value);
+    return new TransactLoop(checked(), timeoutMs, maxAttempts, consistency).runAsync(work, TransactResult::value);
   }
 
   /**
@@ -655,7 +676,7 @@ public final class NoriClient implements AutoCloseable {
    */
   public <R extends @Nullable Object> CompletableFuture<TransactResult<R>> transactWithVersionsAsync(
       NoriTransaction.Work<R, ?> work) {
-    return new TransactLoop(session, timeoutMs, maxAttempts, consistency).runAsync(work, Function.identity());
+    return new TransactLoop(checked(), timeoutMs, maxAttempts, consistency).runAsync(work, Function.identity());
   }
 
   /**
@@ -666,7 +687,7 @@ public final class NoriClient implements AutoCloseable {
    * @return the results, or the first condition that did not hold
    */
   public TxnResult txn(Txn txn) {
-    return call(ClientReads.txn(session, txn).at(consistency));
+    return call(TxnCodec.txn(txn).at(consistency));
   }
 
   /**
@@ -676,7 +697,7 @@ public final class NoriClient implements AutoCloseable {
    * @return a future of the result
    */
   public CompletableFuture<TxnResult> txnAsync(Txn txn) {
-    return callAsync(ClientReads.txn(session, txn).at(consistency));
+    return callAsync(TxnCodec.txn(txn).at(consistency));
   }
 
   /**
@@ -859,7 +880,7 @@ public final class NoriClient implements AutoCloseable {
 
   private LockCalls lockCalls(LockRequest request) {
     Objects.requireNonNull(request, "request");
-    return new LockCalls(session, session.dispatcher.loop, request, timeoutMs, Tracing.traceparent());
+    return new LockCalls(checked(), session.dispatcher.loop, request, timeoutMs, Tracing.traceparent());
   }
 
   /**

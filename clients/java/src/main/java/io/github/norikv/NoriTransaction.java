@@ -13,8 +13,7 @@ import org.jspecify.annotations.Nullable;
  *
  * <p>Gets, scans, counts and pages see the puts and deletes that the transaction made before they began. A read of the
  * value or expiry of an incremented key fails with {@link NoriException.Code#INVALID_ARGUMENT}, unless it is a get and
- * the transaction has got the key before. A read through the client is protected only if the function then puts or
- * deletes that key.
+ * the transaction has got the key before.
  *
  * <p>It is thread-safe, but runs one read at a time. {@link #getAll} reads several keys in one round trip. Threads are
  * not isolated from each other. An executor may lose an exception, so a call that fails on another thread than the

@@ -37,8 +37,6 @@ final class Operation<R> {
 
   /** Set before submission. The operation is exempt from the client's limits, and overtakes the queue. */
   boolean isUrgent;
-  /** Set before submission, if the function of a transaction or update makes this write. */
-  OwnWrites.@Nullable Sent tracked;
 
   // After submission, only the event loop uses the remaining fields.
 
@@ -155,7 +153,6 @@ final class Operation<R> {
   }
 
   void succeed(Request.Row[] response) {
-    if (tracked != null) tracked.succeed(request, response);
     try {
       result = request.result().apply(response);
     } catch (NoriException e) {
@@ -165,7 +162,6 @@ final class Operation<R> {
   }
 
   void fail(NoriException error) {
-    if (tracked != null) tracked.fail(error);
     failure = error.withKeys(request.keys());
     publish();
   }

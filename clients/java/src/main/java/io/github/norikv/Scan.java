@@ -246,8 +246,10 @@ public final class Scan implements Iterable<Entry> {
 
   private ScanSource newSource() {
     ScanSource source = sources.get();
+    if (!(source instanceof ScanSource.Direct direct)) return source;
+    OwnCalls.check(direct.session());
     boolean isInstant = inSnapshot == null ? !isStale() : inSnapshot;
-    return isInstant && source instanceof ScanSource.Direct direct ? new InstantPages(direct, limit) : source;
+    return isInstant ? new InstantPages(direct, limit) : source;
   }
 
   /** {@return the first page} See {@link #page(String)}. */

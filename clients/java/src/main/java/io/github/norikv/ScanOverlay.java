@@ -36,7 +36,7 @@ final class ScanOverlay {
         && (range.getEndInclusive() ? fromEnd <= 0 : fromEnd < 0);
   }
 
-  static boolean contains(KeyRange range, ByteString key) {
+  private static boolean contains(KeyRange range, ByteString key) {
     return Bytes.ORDER.compare(key, range.getStart()) >= 0
         && (range.getEnd().isEmpty() || Bytes.ORDER.compare(key, range.getEnd()) < 0);
   }

@@ -11,15 +11,8 @@ interface ScanSource extends AutoCloseable {
   record Direct(Session session, long timeoutMs) implements ScanSource {
     @Override
     public Supplier<ScanResponse> fetch(ScanRequest request, @Nullable String traceparent) {
-      var recorder = ClientReads.Recorder.of(session);
       var operation = session.start(Request.page(request), Time.after(timeoutMs), traceparent);
-      boolean hasCurrentVersions = request.getView().isEmpty() && !request.getOpenSnapshot() && !request.getKeysOnly()
-          && !request.getCountOnly() && request.getConsistency() != Consistency.STALE.message;
-      return () -> {
-        ScanResponse page = Scan.decode(operation.await());
-        if (hasCurrentVersions) recorder.addAll(page);
-        return page;
-      };
+      return () -> Scan.decode(operation.await());
     }
   }
 

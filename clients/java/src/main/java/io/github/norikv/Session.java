@@ -10,7 +10,6 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ThreadPoolExecutor;
 import java.util.concurrent.atomic.AtomicBoolean;
-import java.util.concurrent.atomic.AtomicInteger;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -26,8 +25,6 @@ final class Session {
   final Dispatcher dispatcher;
   final LockPolls lockPolls = new LockPolls();
   final ThreadPoolExecutor transactThreads = TransactLoop.newThreads();
-  /** The running calls of {@code transact}. */
-  final AtomicInteger transactCount = new AtomicInteger();
   volatile TransactLoop.@Nullable Contention latestConflict;
   /** Weak, because a snapshot that the application drops ends by itself. */
   final Set<SnapshotView> snapshots = Collections.synchronizedSet(Collections.newSetFromMap(new WeakHashMap<>()));
@@ -85,7 +82,6 @@ final class Session {
     try {
       if (operation.future == null && Thread.currentThread().isInterrupted()) throw NoriException.interrupted();
       operation.request.check();
-      if (operation.isWrite) operation.tracked = OwnWrites.track(this, operation.request);
       if (operation.rows == 0) operation.succeed(new Request.Row[0]);
       else dispatcher.submit(operation);
     } catch (NoriException e) {

@@ -40,9 +40,7 @@ final class TransactLoop implements TransactRun.Sender {
   /** The level is in every request, because a view does not remember it. */
   private final Consistency consistency;
   private final long deadline;
-  private final OwnWrites ownWrites;
-  /** The runs of the functions that have made this call. */
-  private final ClientReads.Recorder callerRuns;
+  private final OwnCalls ownCalls;
   private final @Nullable String traceparent = Tracing.traceparent();
   private final AtomicReference<Phase> phase = new AtomicReference<>(Phase.RUNNING);
   private volatile @Nullable Operation<?> inFlight;
@@ -54,8 +52,7 @@ final class TransactLoop implements TransactRun.Sender {
     this.consistency = consistency;
     this.session = session;
     this.maxAttempts = maxAttempts;
-    ownWrites = new OwnWrites(session);
-    callerRuns = ClientReads.Recorder.of(session);
+    ownCalls = new OwnCalls(session);
     this.timeoutMs = timeoutMs;
     deadline = Time.after(timeoutMs);
   }
@@ -71,29 +68,18 @@ final class TransactLoop implements TransactRun.Sender {
   <R, E extends Exception> TransactResult<R> run(NoriTransaction.Work<R, E> work) throws E {
     Contention latest = session.latestConflict;
     ByteString contended = latest != null && Time.now() - latest.at < CONFLICT_NAMED ? latest.hint : ByteString.EMPTY;
-    session.transactCount.incrementAndGet();
-    try {
-      for (int rerun = 0;; rerun++) {
-        if (rerun > IMMEDIATE_RERUNS) {
-          long mostMs = Math.min(1L << Math.min(rerun - IMMEDIATE_RERUNS, 10), BACKOFF_MAX_MS);
-          Time.pause(ThreadLocalRandom.current().nextLong(mostMs * Time.MS));
-        }
-        checkActive(0);
-        var run = new TransactRun(this, ownWrites, rerun + 1, contended);
-        TransactResult<R> committed = attempt(run, work);
-        if (committed != null) {
-          if (!callerRuns.isEmpty()) run.reportReads(callerRuns);
-          return committed;
-        }
-        contended = run.contended();
-        session.latestConflict = new Contention(contended, Time.now());
-        ownWrites.checkConflict(run::hasRead, this::await, "The transaction",
-            "Its writes through tx were not. Write through tx instead, and pass tx to helpers");
-        if (rerun + 1 == maxAttempts) throw gaveUp(Code.CONFLICT, "with maxAttempts " + maxAttempts, null);
+    for (int rerun = 0;; rerun++) {
+      if (rerun > IMMEDIATE_RERUNS) {
+        long mostMs = Math.min(1L << Math.min(rerun - IMMEDIATE_RERUNS, 10), BACKOFF_MAX_MS);
+        Time.pause(ThreadLocalRandom.current().nextLong(mostMs * Time.MS));
       }
-    } finally {
-      ownWrites.end();
-      session.transactCount.decrementAndGet();
+      checkActive(0);
+      var run = new TransactRun(this, rerun + 1, contended);
+      TransactResult<R> committed = attempt(run, work);
+      if (committed != null) return committed;
+      contended = run.contended();
+      session.latestConflict = new Contention(contended, Time.now());
+      if (rerun + 1 == maxAttempts) throw gaveUp(Code.CONFLICT, "with maxAttempts " + maxAttempts, null);
     }
   }
 
@@ -102,7 +88,7 @@ final class TransactLoop implements TransactRun.Sender {
       throws E {
     R result;
     try {
-      result = ownWrites.runFunction(() -> work.run(new NoriTransaction(run)));
+      result = ownCalls.runFunction(() -> work.run(new NoriTransaction(run)));
       UnfinishedWork.finish(result, () -> checkActive(0),
           (what, remedy) -> run.refusal("The function returned " + what, remedy, null));
     } catch (Exception thrown) {
@@ -119,10 +105,6 @@ final class TransactLoop implements TransactRun.Sender {
       phase.compareAndSet(Phase.COMMITTING, Phase.RUNNING);
       return null;
     }
-  }
-
-  private void await(CompletableFuture<?> write) {
-    UnfinishedWork.await(write, () -> checkActive(0));
   }
 
   <R, T> CompletableFuture<T> runAsync(NoriTransaction.Work<R, ?> work, Function<TransactResult<R>, T> finish) {
@@ -173,8 +155,7 @@ final class TransactLoop implements TransactRun.Sender {
   @Override
   public <R> R send(Request<R> request) {
     checkActive(0);
-    Request<R> leveled = request.at(consistency);
-    Operation<R> operation = ownWrites.runForCallers(() -> session.start(leveled, deadline, traceparent));
+    Operation<R> operation = session.start(request.at(consistency), deadline, traceparent);
     inFlight = operation;
     if (phase.get() == Phase.STOPPED) session.dispatcher.abandon(operation, NoriException.cancelled());
     try {
@@ -223,11 +204,7 @@ final class TransactLoop implements TransactRun.Sender {
     NoriException latest = conflict;
     String reason = latest == null ? "Its function did not return in time" : latest.getMessage();
     if (request != null) reason = (latest == null ? "" : reason + ". Then a request failed: ") + request.getMessage();
-    String own = ownWrites.describe();
-    // The function may have caused the conflicts itself, on a thread whose writes are not tracked.
-    if (own.isEmpty() && latest != null) own = " Any writes that its function made through the client remain.";
-    String outcome = own.isEmpty() ? ", and wrote nothing through tx." : "." + own;
-    return new NoriException(code, "The transaction did not commit " + limit + outcome + " " + reason,
+    return new NoriException(code, "The transaction did not commit " + limit + ", and wrote nothing. " + reason,
         request == null ? latest : request);
   }
 }

@@ -22,7 +22,6 @@ import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.concurrent.atomic.AtomicReference;
 import java.util.concurrent.locks.ReentrantLock;
-import java.util.function.Predicate;
 import java.util.function.Supplier;
 import java.util.stream.Collectors;
 import org.jspecify.annotations.Nullable;
@@ -48,15 +47,15 @@ final class TransactRun {
   private record Scanned(ScanRequest request, KeyRange covered) {}
 
   private static final int KEYS_NAMED_MAX = 5;
+  private static final String NOT_COMMITTED = ", so nothing was written.";
 
   private final Sender sender;
-  private final OwnWrites ownWrites;
   /** Has the fields by which the nodes queue conflicting runs. */
   private final TxnRequest queueHints;
   private final Thread functionThread = Thread.currentThread();
   private final AtomicInteger callsRunning = new AtomicInteger();
   private final ReentrantLock lock = new ReentrantLock();
-  private final WriteBuffer writes;
+  private final WriteBuffer writes = new WriteBuffer();
   private final Map<ByteString, Optional<Entry>> reads = new LinkedHashMap<>();
   private final List<Scanned> pages = new ArrayList<>();
   private final AtomicReference<@Nullable NoriException> failure = new AtomicReference<>();
@@ -64,16 +63,12 @@ final class TransactRun {
   private final AtomicReference<@Nullable NoriException> incomplete = new AtomicReference<>();
   /** Set by the commit, and cleared by the first use of {@code tx} after it. */
   private final AtomicBoolean shouldWarn = new AtomicBoolean();
-  /** Whether the read that failed asked for a key. */
-  private Predicate<ByteString> failedRead = key -> false;
   private ByteString view = ByteString.EMPTY;
   private volatile ByteString contended = ByteString.EMPTY;
   private volatile boolean hasEnded;
 
-  TransactRun(Sender sender, OwnWrites ownWrites, int number, ByteString latestConflict) {
+  TransactRun(Sender sender, int number, ByteString latestConflict) {
     this.sender = sender;
-    this.ownWrites = ownWrites;
-    writes = new WriteBuffer(ownWrites.beginRun());
     queueHints = TxnRequest.newBuilder().setRun(number).setContended(latestConflict).build();
   }
 
@@ -153,7 +148,7 @@ final class TransactRun {
         var found = ViewRequests.readInParts(missing, this::sendInView);
         for (int i = 0; i < missing.size(); i++) reads.put(missing.get(i), found.get(i));
       } catch (NoriException e) {
-        throw fail(e, missing.get(0), describe(missing), missing::contains);
+        throw fail(e, missing.get(0), describe(missing));
       }
       return keys.stream().map(key -> writes.changes(key) ? writes.get(key, reads) : reads.get(key)).toList();
     });
@@ -196,7 +191,7 @@ final class TransactRun {
       pages.add(new Scanned(request, page.getCovered()));
       return page;
     } catch (NoriException e) {
-      throw fail(e, hintOf(request), describe(request), key -> ScanOverlay.contains(request, key));
+      throw fail(e, hintOf(request), describe(request));
     }
   }
 
@@ -213,30 +208,16 @@ final class TransactRun {
 
   private TxnResponse sendInView(TxnRequest.Builder request) {
     if (!view.isEmpty()) return sender.send(TxnCodec.raw(request.setView(view)));
-    ownWrites.beginReads();
     request.mergeFrom(queueHints);
     TxnResponse response = sender.send(TxnCodec.raw(request.setOpenView(ViewKind.VIEW_KIND_TRANSACTION)));
     view = ViewRequests.opened(response);
     return response;
   }
 
-  private NoriException fail(NoriException error, ByteString hint, String subject, Predicate<ByteString> asked) {
+  private NoriException fail(NoriException error, ByteString hint, String subject) {
     contended = hint;
-    failedRead = asked;
     failure.compareAndSet(null, error.code() == Code.CONFLICT ? conflict(subject + ": " + error.getMessage()) : error);
     return failure();
-  }
-
-  /** Whether a concurrent write conflicts with this run's reads. A touch keeps the version that a get checks. */
-  boolean hasRead(OwnWrites.Key written) {
-    ByteString key = written.bytes();
-    lock.lock();
-    try {
-      return reads.containsKey(key) && !written.isTouch() || failedRead.test(key)
-          || pages.stream().anyMatch(page -> ScanOverlay.contains(page.covered, key));
-    } finally {
-      lock.unlock();
-    }
   }
 
   /** Throws unless the run has taken effect. Returns the version of each written key. */
@@ -254,55 +235,45 @@ final class TransactRun {
     }
   }
 
-  /** Reports the keys that the committed run has got and not written to the functions that have made its call. */
-  void reportReads(ClientReads.Recorder recorder) {
-    reads.forEach((key, found) -> {
-      if (!writes.changes(key)) recorder.add(key, found.map(Entry::version).orElse(null));
-    });
-  }
-
   private Map<ByteString, Version> apply() {
-    var added = new ArrayList<TxnCheck>();
-    for (TxnCheck check : writes.clientReads.checks(ownWrites.pendingKeys())) {
-      if (!reads.containsKey(check.getKey()) || !checkOfRead(check.getKey()).equals(check)) added.add(check);
-    }
-    int checkCount = reads.size() + added.size() + writes.checks.size() + writes.touched.size();
+    int checkCount = reads.size() + writes.checks.size() + writes.touched.size();
     if (checkCount + pages.size() + writes.all().size() > TxnCodec.OPERATIONS_MAX) {
       throw refusal("The transaction has " + checkCount + " keys read or checked, " + pages.size()
           + " pages scanned and " + writes.all().size() + " writes",
           "The limit is " + TxnCodec.OPERATIONS_MAX + " in all", null);
     }
     NoriException rejection = writes.rejection();
-    if (rejection == null) return submit(added, writes.all());
-    if (checkCount > 0) submit(added, List.of());
-    throw rejection.as(rejection.code(), rejection.getMessage() + notCommitted());
+    if (rejection == null) return submit(writes.all());
+    if (checkCount > 0) submit(List.of());
+    throw rejection.as(rejection.code(), rejection.getMessage() + NOT_COMMITTED);
   }
 
   private TxnCheck checkOfRead(ByteString key) {
     return reads.get(key).map(found -> Check.version(key, found.version())).orElseGet(() -> Check.absent(key)).message;
   }
 
-  private Map<ByteString, Version> submit(List<TxnCheck> added, Collection<TxnWrite> sent) {
+  private Map<ByteString, Version> submit(Collection<TxnWrite> sent) {
     var message = TxnRequest.newBuilder().setView(view).addAllWrites(sent);
     for (ByteString key : reads.keySet()) message.addChecks(checkOfRead(key));
     // The function's own checks are last: one that stems from an outdated read must cause a rerun, not an error.
-    message.addAllChecks(added).addAllChecks(writes.checks);
+    message.addAllChecks(writes.checks);
     for (ByteString key : writes.touched) message.addChecks(Check.present(key).message);
     for (Scanned page : pages) message.addUnchanged(page.covered);
-    return request(message, reads.size() + added.size());
+    return request(message);
   }
 
-  private Map<ByteString, Version> request(TxnRequest.Builder builder, int readCount) {
+  private Map<ByteString, Version> request(TxnRequest.Builder builder) {
     Request<TxnResponse> request = TxnCodec.raw(builder);
     TxnRequest message = request.txn().message();
-    List<TxnWriteResult> results = checkCommitted(message, sender.commit(request), readCount).writes();
+    List<TxnWriteResult> results = checkCommitted(message, sender.commit(request)).writes();
     var versions = new HashMap<ByteString, Version>();
     for (int i = 0; i < results.size(); i++) versions.put(message.getWrites(i).getKey(), results.get(i).version());
     return versions;
   }
 
-  /** @param readCount how many of the checks stem from reads */
-  private TxnResult checkCommitted(TxnRequest request, TxnResponse response, int readCount) {
+  private TxnResult checkCommitted(TxnRequest request, TxnResponse response) {
+    // The first checks stem from reads.
+    int readCount = reads.size();
     int index = response.getFailure().getIndex();
     if (response.getFailure().getReason() == Reason.REASON_CHANGED && index >= 0 && index < pages.size()) {
       String why = "The range or a leader has changed, or the run exceeded its limit of 10 s";
@@ -328,16 +299,11 @@ final class TransactRun {
   }
 
   private NoriException rejected(Code code, String reason, TxnResult result) {
-    return NoriException.rejected(code, reason + notCommitted(), result);
+    return NoriException.rejected(code, reason + NOT_COMMITTED, result);
   }
 
   NoriException refusal(String reason, @Nullable String advice, @Nullable Throwable cause) {
-    return new NoriException(Code.INVALID_ARGUMENT, reason + notCommitted() + " " + advice, cause);
-  }
-
-  private String notCommitted() {
-    String own = ownWrites.describe();
-    return own.isEmpty() ? ", so nothing was written through tx." : ", so the transaction did not commit." + own;
+    return new NoriException(Code.INVALID_ARGUMENT, reason + NOT_COMMITTED + " " + advice, cause);
   }
 
   private static NoriException conflict(String subject) {

@@ -78,7 +78,7 @@ final class UnfinishedWork {
     });
   }
 
-  static @Nullable Object await(Future<?> future, Runnable checkActive) {
+  private static @Nullable Object await(Future<?> future, Runnable checkActive) {
     while (true) {
       try {
         return future.get(POLL_MS, TimeUnit.MILLISECONDS);

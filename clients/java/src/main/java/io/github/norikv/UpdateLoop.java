@@ -23,7 +23,7 @@ final class UpdateLoop<T> {
   private final Request<Optional<Entry>> get;
   private final int maxAttempts;
   private final long deadline;
-  private final OwnWrites ownWrites;
+  private final OwnCalls ownCalls;
   private final @Nullable String traceparent = Tracing.traceparent();
   private int conflicts;
 
@@ -41,7 +41,7 @@ final class UpdateLoop<T> {
     this.session = session;
     this.key = key;
     this.maxAttempts = maxAttempts;
-    ownWrites = new OwnWrites(session);
+    ownCalls = new OwnCalls(session);
     this.decide = decide.andThen(Update::required);
     this.finish = finish;
     // A stale read would fail the condition for as long as the replica lags.
@@ -50,16 +50,7 @@ final class UpdateLoop<T> {
   }
 
   T run() {
-    try {
-      return repeat();
-    } finally {
-      ownWrites.end();
-    }
-  }
-
-  private T repeat() {
     while (true) {
-      ownWrites.beginReads();
       Optional<Entry> found = session.start(get, deadline, traceparent).await();
       Write write = callFunction(found);
       if (write == null) return finish.apply(found);
@@ -74,17 +65,15 @@ final class UpdateLoop<T> {
   }
 
   private @Nullable Write callFunction(Optional<Entry> found) {
-    return ownWrites.runFunction(() -> decide.apply(found).toWrite(key, found));
+    return ownCalls.runFunction(() -> decide.apply(found).toWrite(key, found));
   }
 
   CompletableFuture<T> runAsync() {
-    future.whenComplete((result, failure) -> ownWrites.end());
     read();
     return future;
   }
 
   private void read() {
-    ownWrites.beginReads();
     startStep(get, (found, failure) -> {
       if (failure != null) future.settle(null, failure);
       else write(found);
@@ -109,7 +98,7 @@ final class UpdateLoop<T> {
     lock.lock();
     try {
       if (isCancelled) return;
-      started = ownWrites.runForCallers(() -> session.startAsync(request, deadline, traceparent));
+      started = session.startAsync(request, deadline, traceparent);
       step = started;
     } finally {
       lock.unlock();
@@ -141,27 +130,15 @@ final class UpdateLoop<T> {
   /** Counts a conflict, and throws if the call must end. The delay has full jitter, which spreads callers best. */
   private long backoff() {
     long mostMs = Math.min(BACKOFF_MAX_MS, 4L << Math.min(conflicts++, 10));
-    ownWrites.checkConflict(written -> written.bytes().equals(key) && !written.isTouch(), this::await, "The update",
-        "Its result was not. Only return the new value, or use transact and write through tx");
     if (conflicts == maxAttempts) throw gaveUp(Code.CONFLICT, "with maxAttempts " + maxAttempts, "maxAttempts");
     long delay = ThreadLocalRandom.current().nextLong(mostMs * Time.MS);
     if (Time.now() + delay < deadline) return delay;
-    throw timedOut();
-  }
-
-  private void await(CompletableFuture<?> write) {
-    UnfinishedWork.await(write, () -> {
-      if (Time.now() >= deadline) throw timedOut();
-    });
-  }
-
-  private NoriException timedOut() {
-    return gaveUp(Code.DEADLINE_EXCEEDED, "before its deadline", "the timeout");
+    throw gaveUp(Code.DEADLINE_EXCEEDED, "before its deadline", "the timeout");
   }
 
   private NoriException gaveUp(Code code, String limit, String option) {
     return new NoriException(code, "The update was not applied: key " + Bytes.quote(key) + " changed " + conflicts
-        + " times " + limit + "." + ownWrites.describe() + " Retry, or raise " + option, null);
+        + " times " + limit + ". Retry, or raise " + option, null);
   }
 
   private T resultOf(Write write, WriteResult written) {

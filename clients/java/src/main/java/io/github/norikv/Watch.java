@@ -186,7 +186,7 @@ public final class Watch {
    * @return the source of batches, which must be closed
    */
   public Watcher open() {
-    return open(session.dispatcher.loop);
+    return open(OwnCalls.check(session).dispatcher.loop);
   }
 
   Watcher open(Timer timer) {

@@ -31,14 +31,9 @@ final class WriteBuffer {
   final List<ByteString> touched = new ArrayList<>();
   /** The function's conditions on the stored state. */
   final List<TxnCheck> checks = new ArrayList<>();
-  final ClientReads clientReads;
   private @Nullable NoriException rejection;
 
-  WriteBuffer(ClientReads clientReads) {
-    this.clientReads = clientReads;
-  }
-
-  /** The first check or increment that has failed against the function's own writes, or the first lost update. */
+  /** The first check or increment that has failed against the function's own writes. */
   @Nullable NoriException rejection() {
     return rejection;
   }
@@ -71,10 +66,6 @@ final class WriteBuffer {
     if (write.getKind() == Kind.KIND_TOUCH) return;
     if (first != null && first.getKind() == Kind.KIND_TOUCH) touched.add(key);
     isWrittenSinceCheck.replace(key, true);
-    if (clientReads.noteBuffered(key, isPutOrDelete(write)) && rejection == null) {
-      rejection = NoriException.invalid("Read key " + Bytes.quote(key) + " through tx. The function read it through the"
-          + " client between two writes through tx, which would lose the first write");
-    }
   }
 
   /** Returns the put that has the effect of a put or delete and the increment that follows it. */

@@ -73,7 +73,8 @@ func (c *Client) writeAsTxn(ctx context.Context, rows []row) ([]Result, error) {
 				reason = fmt.Sprintf("The key does not have version %v", check.version)
 			}
 		}
-		return nil, &Error{Code: code, Message: reason + ". Nothing was written", Key: failure.Key, Current: failure.Current}
+		message := reason + ". Nothing was written"
+		return nil, &Error{Code: code, Message: message, Key: failure.Key, Current: failure.Current}
 	}
 	results := make([]Result, len(rows))
 	for i, r := range rows {

@@ -7,8 +7,8 @@ import (
 )
 
 // DecodeJSON parses the value into target, like [encoding/json.Unmarshal]. A failure is an [ErrInvalidArgument] that
-// quotes nothing of the value; [errors.As] yields the error of the json package. An empty value, such as that of a lock,
-// zeroes the target.
+// quotes nothing of the value; [errors.As] yields the error of the json package. An empty value, such as that of a
+// lock, zeroes the target.
 //
 // An any gets an [encoding/json.Number] for an integer whose digits a float64 would change, and otherwise a float64.
 // An unpaired surrogate, such as "\ud800", is refused where it would become U+FFFD. A RawMessage keeps it.

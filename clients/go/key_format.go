@@ -196,6 +196,7 @@ func (f KeyFormat) Range(bounds KeyBounds, values ...any) (Range, error) {
 			return Range{}, invalid("A tag has no order, so it takes no bounds; pass it as a value, or use KeyText")
 		}
 		keys.Start, keys.End = prefix+"{", prefix+"|"
+		keys.lowest = keys.Start
 		return keys, nil
 	}
 	from, to := cmp.Or(bounds.From, keyPartLimits[part][0]), cmp.Or(bounds.To, keyPartLimits[part][1])
@@ -214,6 +215,9 @@ func (f KeyFormat) Range(bounds KeyBounds, values ...any) (Range, error) {
 	}
 	if err != nil {
 		return Range{}, err
+	}
+	if bounds.From == nil {
+		keys.lowest = keys.Start
 	}
 	return keys, nil
 }

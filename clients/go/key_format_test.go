@@ -18,12 +18,22 @@ func TestARangeHasBothBoundsOfItsType(t *testing.T) {
 		{must(NewKeyFormat("t", KeyTag).Range(KeyBounds{})), {Prefix: "t:", Start: "t:{", End: "t:|"}},
 		{must(NewKeyFormat(KeyText).Range(KeyBounds{})), {Start: "!", isOpen: true}},
 	} {
-		if each[0] != each[1] || each[0].check() != nil {
+		if each[0].lowest = ""; each[0] != each[1] || each[0].check() != nil {
 			t.Errorf("range %d is %#v: %v", i, each[0], each[0].check())
 		}
 	}
 	_, err := NewKeyFormat("t", KeyTag).Range(KeyBounds{From: "a"})
 	wantCode(t, err, ErrInvalidArgument)
+}
+
+func TestAfterNarrowsTheLowerBoundOfAType(t *testing.T) {
+	keys := must(NewKeyFormat("o", KeyInteger).Range(KeyBounds{}))
+	for after, want := range map[string]string{"o:5": "o:5", "o:!": keys.Start} {
+		keys.After = after
+		if request := must(newScan(keys, nil)).request; string(request.Start) != want {
+			t.Errorf("after %s: %v", after, request)
+		}
+	}
 }
 
 func TestDeleteRangeRefusesAnOpenRangeOfAFormatWithoutAName(t *testing.T) {

@@ -26,7 +26,7 @@ type Range struct {
 	Prefix string
 	// Start is the inclusive lower bound. Empty means unbounded.
 	Start string
-	// After is the exclusive lower bound. It excludes Start.
+	// After is the exclusive lower bound. It excludes a Start that the caller has given.
 	After string
 	// End is the exclusive upper bound. Empty means unbounded.
 	End string
@@ -40,6 +40,8 @@ type Range struct {
 	// isOpen marks the range of a key format that has no prefix, and takes a bound from its type. It may hold the keys
 	// of other formats, so it can be read but not deleted.
 	isOpen bool
+	// lowest is the Start that a key format has taken from its type. After may narrow it.
+	lowest string
 }
 
 func (r Range) check() error {
@@ -239,6 +241,13 @@ func newScan(r Range, options []ReadOption) (*scan, error) {
 	var read operation
 	if err := read.applyReadOptions(options); err != nil {
 		return nil, err
+	}
+	if r.After != "" && r.Start == r.lowest {
+		if r.After < r.Start && strings.HasPrefix(r.After, r.Prefix) {
+			r.After = ""
+		} else {
+			r.Start = ""
+		}
 	}
 	if err := r.check(); err != nil {
 		return nil, err

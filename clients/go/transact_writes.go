@@ -89,7 +89,7 @@ func (tx *Tx) buffer(write Operation) error {
 	} else if hasFirst {
 		var ok bool
 		if merged, ok = mergeWrites(first, write); !ok {
-			return invalid("The transaction cannot combine its two writes of a key. Read first, and write once").withKeys(key)
+			return invalid("A transaction cannot combine these writes of a key. Read first, and write once").withKeys(key)
 		}
 		if first.row.needsKey() && !merged.row.needsKey() {
 			tx.touched = append(tx.touched, key)

@@ -95,7 +95,7 @@ const kindExpired = 4
 //	}
 //
 // Without Initial or Cursor, the watch starts at this call, which waits for a node: the loop gets every write that
-// follows the call, even if it begins later. Its first batch is then empty, and marks the start. No stream stays open
+// follows the call, even if it begins later. Its first batch is then empty and not synced. No stream stays open
 // until the loop begins, and the loop also reports an error of the call.
 //
 // The watch ends when the loop is left or after an error. The end of ctx is such an error. The first batch must arrive
@@ -109,7 +109,6 @@ func (c *Client) Watch(ctx context.Context, request WatchRequest) iter.Seq2[Watc
 		w.yield = func(batch WatchBatch, _ error) bool { first = &batch; return false }
 		err = w.run(ctx)
 	}
-	startedAt := time.Now()
 	return func(yield func(WatchBatch, error) bool) {
 		// The garbage collector must not close the client during a watch.
 		defer runtime.KeepAlive(c)
@@ -120,7 +119,8 @@ func (c *Client) Watch(ctx context.Context, request WatchRequest) iter.Seq2[Watc
 		w := watcher{client: c.core, request: proto.CloneOf(message), yield: yield}
 		if first != nil {
 			batch := *first
-			batch.Synced = batch.Synced && time.Since(startedAt) <= outdatedAfter
+			// Writes may have been acknowledged since the call.
+			batch.Synced = false
 			if w.last, w.isConnected = new(WatchBatch), true; !w.deliver(batch) {
 				return
 			}

@@ -310,25 +310,23 @@ func TestAnExpiryIsAMarkedDelete(t *testing.T) {
 }
 
 func TestAWatchStartsAtItsCallAndHoldsNoStreamUntilItsLoop(t *testing.T) {
-	for _, pause := range []time.Duration{0, time.Minute} {
-		simulate(t, oneNode, func(w *network) {
-			db := w.connect()
-			var batches iter.Seq2[WatchBatch, error]
-			called := start(func() error { batches = db.Watch(w.Context(), WatchRequest{All: true}); return nil })
-			stream := w.nextWatch()
-			stream.send(`cursor: "start" synced: true`)
-			<-called
-			<-stream.Context().Done()
-			time.Sleep(pause)
-			steps := w.follow(func() iter.Seq2[WatchBatch, error] { return batches })
-			w.wantBatch(steps, WatchBatch{Cursor: "start", Synced: pause == 0})
-			if stream = w.nextWatch(); stream.request.Cursor != "start" || stream.request.Initial {
-				w.Errorf("the loop sent %v", stream.request)
-			}
-			stream.send(`cursor: "next" synced: true`)
-			w.wantBatch(steps, WatchBatch{Cursor: "next", Synced: true})
-		})
-	}
+	simulate(t, oneNode, func(w *network) {
+		db := w.connect()
+		var batches iter.Seq2[WatchBatch, error]
+		called := start(func() error { batches = db.Watch(w.Context(), WatchRequest{All: true}); return nil })
+		stream := w.nextWatch()
+		stream.send(`cursor: "start" synced: true`)
+		<-called
+		<-stream.Context().Done()
+		time.Sleep(time.Minute)
+		steps := w.follow(func() iter.Seq2[WatchBatch, error] { return batches })
+		w.wantBatch(steps, WatchBatch{Cursor: "start"})
+		if stream = w.nextWatch(); stream.request.Cursor != "start" || stream.request.Initial {
+			w.Errorf("the loop sent %v", stream.request)
+		}
+		stream.send(`cursor: "next" synced: true`)
+		w.wantBatch(steps, WatchBatch{Cursor: "next", Synced: true})
+	})
 }
 
 func TestBufferedBatchesAreNotSyncedAfterAPauseOfTheConsumer(t *testing.T) {

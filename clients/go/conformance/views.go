@@ -34,7 +34,7 @@ func runSteps(r request, run int, inView func(request) (response, error)) ([]res
 	return results, nil
 }
 
-// nested executes a request on the client. ctx is not from the transaction, so only the goroutine identifies the caller.
+// nested executes a request on the client. ctx is not from a Tx, so only the goroutine identifies the caller.
 func (r request) nested(ctx context.Context, inner request) error {
 	inner.Client.name = r.Client.name
 	_, err := perform(ctx, inner)

@@ -19,7 +19,7 @@ final class AllTests {
   private static final List<Class<?>> CLASSES = List.of(RetryTest.class, FailoverTest.class, RoutingTest.class,
       WorkersTest.class, CallerTest.class, ClassPathTest.class, TxnTest.class, WatchTest.class, LockTest.class,
       ViewTest.class, TransactTest.class, ScanOverlayTest.class, SocketCarrierTest.class, UpgradeTest.class,
-      RefusalTest.class);
+      RefusalTest.class, KeyFormatTest.class);
 
   private AllTests() {}
 

@@ -28,6 +28,8 @@ import io.opentelemetry.context.Scope;
 import java.io.BufferedReader;
 import java.io.IOException;
 import java.io.InputStreamReader;
+import java.io.PrintWriter;
+import java.io.StringWriter;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Path;
 import java.time.Duration;
@@ -289,6 +291,9 @@ final class ConformanceDriver {
     var error = new JsonObject();
     error.addProperty("code", code);
     error.addProperty("message", failure.getMessage());
+    var logged = new StringWriter();
+    failure.printStackTrace(new PrintWriter(logged));
+    error.addProperty("logged", logged.toString());
     return error;
   }
 

@@ -46,7 +46,7 @@ final class CoordinationRequests {
 
   /** Whether the request may wait without a limit. */
   static boolean isWait(JsonObject request) {
-    return List.of("watchNext", "lock", "lockLost").contains(request.get("op").getAsString());
+    return List.of("watchOpen", "watchNext", "lock", "lockLost").contains(request.get("op").getAsString());
   }
 
   private boolean has(String field) {
@@ -189,7 +189,6 @@ final class CoordinationRequests {
       for (JsonElement key : list("keys")) watch = watch.key(ConformanceDriver.bytes(key));
       for (JsonElement prefix : list("prefixes")) watch = watch.prefix(ConformanceDriver.bytes(prefix));
       if (isSet("initial")) watch = watch.withInitial();
-      if (isSet("expiries")) watch = watch.withExpiries();
       if (isSet("partial")) watch = watch.partial();
       if (has("cursor")) watch = watch.after(text("cursor"));
       if (has("progressIntervalMs")) watch = watch.progressInterval(millis("progressIntervalMs"));
@@ -201,7 +200,8 @@ final class CoordinationRequests {
 
   private static JsonObject json(Change change) {
     var json = new JsonObject();
-    json.addProperty("kind", change.isExpiry() ? "expire" : change.kind().name().toLowerCase(Locale.ROOT));
+    json.addProperty("kind", change.kind().name().toLowerCase(Locale.ROOT));
+    if (change.isExpiry()) json.addProperty("expired", true);
     json.addProperty("key", ConformanceDriver.base64(change.keyBytes()));
     if (change.kind() == Change.Kind.PUT) json.addProperty("value", ConformanceDriver.base64(change.valueBytes()));
     json.addProperty("version", change.version().toString());

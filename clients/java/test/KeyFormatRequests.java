@@ -17,6 +17,7 @@ final class KeyFormatRequests {
     return switch (part) {
       case TEXT, TAG -> json.getAsString();
       case INTEGER -> json.getAsLong();
+      case INT64 -> Long.parseLong(json.getAsString());
       case FLOAT -> json.getAsDouble();
       case DATE -> Instant.ofEpochMilli(json.getAsLong());
     };
@@ -50,7 +51,9 @@ final class KeyFormatRequests {
         default -> range.before(value);
       };
     }
-    response.addProperty("count", db.scan().range(range).count());
+    var keys = db.scan().range(range);
+    if (ConformanceDriver.isSet(request, "delete")) response.addProperty("deleted", db.deleteRange(keys));
+    else response.addProperty("count", keys.count());
     return response;
   }
 }

@@ -27,7 +27,7 @@ final class RealNodeTests {
 
   public static void main(String[] args) {
     try (NoriClient db = connect(args[0])) {
-      onlyAWatchThatAsksSeesAnExpiry(db);
+      aWatchSeesAnExpiry(db);
       writesKeepTheExpiry(db);
       auditsBesideTransfersAreExact(db);
       viewsReadMoreThanOneResponse(db);
@@ -53,37 +53,36 @@ final class RealNodeTests {
     return changes;
   }
 
-  private static void onlyAWatchThatAsksSeesAnExpiry(NoriClient db) {
-    Watch watch = db.watch().key("brief");
-    try (Watcher asking = watch.withExpiries().open(); Watcher plain = watch.open()) {
-      asking.next();
-      plain.next();
+  private static void aWatchSeesAnExpiry(NoriClient db) {
+    try (Watcher watcher = db.watch().key("brief").open()) {
       Version version = db.put(Put.of("brief", "").ttl(Duration.ofMillis(50)));
-      var changes = take(asking, 2);
+      var changes = take(watcher, 2);
       Change expiry = changes.get(1);
       check(expiry.isExpiry() && expiry.kind() == Change.Kind.DELETE && expiry.version().equals(version)
           && expiry.expiresAt().equals(changes.get(0).expiresAt()), "an expiry, not " + expiry);
       db.put("brief", "again");
       db.delete("brief");
-      check(take(plain, 3).get(1).value().equals("again") && !take(asking, 2).get(1).isExpiry(), "no other expiry");
+      check(!take(watcher, 2).get(1).isExpiry(), "a delete is no expiry");
     }
   }
 
   private static void writesKeepTheExpiry(NoriClient db) {
     Put put = Put.of("session", "b").keepTtl();
-    db.put(put.ifAbsent());
-    check(db.get("session").orElseThrow().expiresAt().isEmpty(), "a new key has no expiry");
+    fails(Code.VERSION_MISMATCH, () -> db.put(put));
+    fails(Code.VERSION_MISMATCH, () -> db.transactVoid(tx -> tx.put(put)));
+    db.update(Update.of("session", found -> "new").keepTtl());
+    check(db.get("session").orElseThrow().expiresAt().isEmpty(), "an update creates a key without an expiry");
     Version first = db.put(Put.of("session", "a").ttl(HOUR));
     var expiry = db.get("session").orElseThrow().expiresAt();
     Version second = db.put(put.ifVersion(first));
     var mismatch = fails(Code.VERSION_MISMATCH, () -> db.put(put.ifVersion(first)));
     check(mismatch.current().orElseThrow().equals(second), "the error has the current version");
-    fails(Code.ALREADY_EXISTS, db.putAsync(put.ifAbsent()));
+    fails(Code.INVALID_ARGUMENT, db.putAsync(put.ifAbsent()));
     fails(Code.INVALID_ARGUMENT, db.putAsync(put.ttl(HOUR)));
     fails(Code.INVALID_ARGUMENT, db.putAsync(put.ifAbsent().ifVersion(first)));
     db.batch(List.of(put));
     db.writeAll(List.of(put));
-    db.txn(Txn.create().write(put));
+    check(db.txn(Txn.create().write(put)).isCommitted(), "a transaction keeps it");
     db.update(Update.of("session", found -> found.orElseThrow().value() + "c").keepTtl());
     Entry entry = db.get("session").orElseThrow();
     check(entry.value().equals("bc") && entry.expiresAt().equals(expiry), "the expiry is unchanged");

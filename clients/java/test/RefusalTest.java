@@ -10,6 +10,7 @@ import java.lang.reflect.Method;
 import java.lang.reflect.Modifier;
 import java.nio.file.Path;
 import java.time.Duration;
+import java.time.Instant;
 import java.util.Arrays;
 import java.util.Collection;
 import java.util.List;
@@ -124,6 +125,9 @@ final class RefusalTest {
       List.<Runnable>of(
           () -> db.put(PUT.ifVersion(VERSION).ifVersion(other)),
           () -> db.put(PUT.ifVersion(VERSION).ifAbsent()),
+          () -> db.put(PUT.keepTtl().ifAbsent()),
+          () -> db.put("a", "\ud800"),
+          () -> db.deleteRange(db.scan().range(KeyFormat.of(KeyPart.DATE).range().before(Instant.EPOCH))),
           () -> db.delete(Delete.of("a").ifVersion(VERSION).ifVersion(other)),
           () -> db.touch(touch.ifVersion(other)),
           () -> db.increment(Increment.of("a").min(1).min(0)),
@@ -147,6 +151,32 @@ final class RefusalTest {
           () -> Checks.builder(node).caFile(Path.of("")).connect()).forEach(call -> fails(Code.INVALID_ARGUMENT, call));
       checkNothingWasSent(db, node);
     }
+  }
+
+  static void errorsHaveTheirKeyButQuoteNoKeyOrValue(ScriptedNode node) {
+    node.onRow = row -> row.refuse(Code.PERMISSION_DENIED);
+    ValueCodec<Long> longs = ValueCodec.of(Object::toString, Long::valueOf);
+    var entry = new Entry(Bytes.of("secret"), Bytes.of("secret"), VERSION, 0);
+    try (NoriClient db = Checks.builder(node).connect()) {
+      NoriException undecoded = fails(Code.INVALID_ARGUMENT, () -> entry.valueAs(longs));
+      check(undecoded.codecFailure().orElseThrow() instanceof NumberFormatException, "the codec's exception");
+      for (NoriException error : List.of(undecoded, fails(Code.PERMISSION_DENIED, db.getAsync("secret")),
+          fails(Code.INVALID_ARGUMENT, () -> KeyFormat.of(KeyPart.DATE).parse("secret")),
+          fails(Code.VERSION_MISMATCH, () -> db.transactVoid(tx -> {
+            tx.delete("secret");
+            tx.put(Put.of("secret", "").keepTtl());
+          })))) {
+        check(error.key().orElseThrow().equals("secret"), "the key of " + error);
+        checkHasNoSecret(error);
+      }
+      checkHasNoSecret(fails(Code.INVALID_ARGUMENT, () -> db.scan().prefix("secret").from("a secret").count()));
+      checkHasNoSecret(fails(Code.INVALID_ARGUMENT, () -> KeyFormat.of(KeyPart.INTEGER).key("secret")));
+    }
+  }
+
+  private static void checkHasNoSecret(Throwable error) {
+    check(!error.toString().contains("secret"), "no secret in " + error);
+    if (error.getCause() != null) checkHasNoSecret(error.getCause());
   }
 
   /** Rows arrive in order, so none can follow this one. */

@@ -9,6 +9,7 @@ import static java.util.concurrent.CompletableFuture.completedFuture;
 import io.github.norikv.NoriException.Code;
 import io.github.norikv.ScriptedNode.Row;
 import io.github.norikv.v1.GetResponse;
+import io.github.norikv.v1.TxnFailure.Reason;
 import io.github.norikv.v1.TxnResponse;
 import java.io.IOException;
 import java.time.Duration;
@@ -236,6 +237,27 @@ final class TransactTest {
         });
         db.increment("key");
       }).join();
+    }
+  }
+
+  static void keepTtlNeedsItsKeyExceptInAnUpdate(ScriptedNode node) {
+    Put keep = Put.of("key", "").keepTtl();
+    try (NoriClient db = builder(node).connect()) {
+      node.onRow = row -> row.reject(row.txn().getChecksCount() > 0 ? Reason.REASON_CHECK : Reason.REASON_ABSENT, 0);
+      for (Runnable write : List.<Runnable>of(() -> db.put(keep), () -> db.batch(List.of(keep, Delete.of("key"))),
+          () -> db.transactVoid(tx -> tx.put(keep)), () -> db.transactVoid(tx -> {
+            tx.put(keep);
+            tx.touch("key", Duration.ofHours(1));
+          }))) {
+        says(fails(Code.VERSION_MISMATCH, write), "keepTtl needs an existing key");
+      }
+      node.onRow = node.rows::add;
+      var update = db.updateAsync(Update.of("key", found -> "").keepTtl());
+      node.next().succeed();
+      Row create = node.next();
+      check(!isTxn(create), "an update creates its key with a plain put");
+      create.succeed();
+      update.join();
     }
   }
 

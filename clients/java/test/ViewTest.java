@@ -270,13 +270,13 @@ final class ViewTest {
     }
   }
 
-  static void codecErrorsNameTheKey() {
+  static void codecErrorsHaveTheKey() {
     ValueCodec<Integer> codec = ValueCodec.of(number -> {
       throw new IOException("unsupported");
     }, text -> null);
     var change = new Change(Change.Kind.PUT, false, Bytes.of("culprit"), Bytes.of("null"), ScriptedNode.VERSION, 0);
     for (Runnable call : List.<Runnable>of(() -> Put.of("culprit", 1, codec), () -> change.valueAs(codec))) {
-      check(fails(Code.INVALID_ARGUMENT, call).getMessage().contains("culprit"), "the key is named");
+      check(fails(Code.INVALID_ARGUMENT, call).key().orElseThrow().equals("culprit"), "the key");
     }
   }
 }

@@ -156,15 +156,37 @@ final class WatchTest {
 
   static void anExpiryIsADelete(ScriptedNode node) {
     try (NoriClient db = builder(node).connect()) {
-      Watcher watcher = db.watch().key("key").withExpiries().open(new VirtualTimer(db));
+      Watcher watcher = db.watch().key("key").open(new VirtualTimer(db));
       Feed feed = node.nextFeed();
-      feed.stream().onNext(Feed.response("a", 4).setExpiries(true).build());
+      check(feed.request().getExpiries(), "the node is asked to mark expiries");
+      feed.send("a", 4);
       Change change = watcher.next().changes().get(0);
       // Released programs have such switches, which a new constant would break.
       check(switch (change.kind()) {
         case PUT, TOUCH -> false;
         case DELETE -> change.isExpiry();
       }, "an expiry");
+    }
+  }
+
+  static void openReturnsOnlyOnceTheWatchHasItsPosition(ScriptedNode node) {
+    try (NoriClient db = builder(node).connect()) {
+      var opened = new AtomicReference<Watcher>();
+      var call = Checks.inThread(() -> opened.set(db.watch().key("key").open()));
+      Feed feed = node.nextFeed();
+      check(!call.isDone(), "open waits");
+      feed.send("start");
+      call.join();
+      eventually("an unread watch holds no call", feed.stream()::isCancelled);
+      expect(opened.get(), "start", false);
+      Feed resumed = node.nextFeed();
+      check(resumed.request().getCursor().equals("start"), "the first read resumes there");
+      resumed.send("start");
+      expect(opened.get(), "start", true);
+      fails(Code.DEADLINE_EXCEEDED, db.withTimeout(Duration.ofMillis(20)).watch().key("key").open()::next);
+      Thread.currentThread().interrupt();
+      fails(Code.CANCELLED, db.watch().key("key")::open);
+      check(Thread.interrupted(), "the thread stays interrupted");
     }
   }
 

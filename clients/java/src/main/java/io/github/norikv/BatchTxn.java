@@ -2,6 +2,7 @@ package io.github.norikv;
 
 import com.google.protobuf.ByteString;
 import io.github.norikv.NoriException.Code;
+import io.github.norikv.v1.TxnCheck.Kind;
 import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.LinkedHashMap;
@@ -11,11 +12,15 @@ import java.util.List;
 final class BatchTxn {
   private BatchTxn() {}
 
-  /** A put with both conditions stays in a batch, which {@link Request#check} rejects. */
+  /** A put with contradictory conditions stays in a batch, which {@link Request#check} rejects. */
   static boolean isNeeded(List<? extends Write> batch) {
-    if (batch.stream().anyMatch(write -> write instanceof Put put && put.hasBothConditions())) return false;
-    return batch.stream().anyMatch(write -> write instanceof Put put && put.keepsTtl)
+    if (batch.stream().anyMatch(write -> write instanceof Put put && put.contradiction() != null)) return false;
+    return batch.stream().anyMatch(BatchTxn::keepsTtl)
         || batch.stream().mapToLong(write -> KeyHash.of(Request.keyOf(write))).distinct().count() > 1;
+  }
+
+  private static boolean keepsTtl(Write write) {
+    return write instanceof Put put && put.keepsTtl;
   }
 
   /** As in any batch, the last write of a key counts, and conditions and {@code deleted} refer to the state before. */
@@ -32,6 +37,11 @@ final class BatchTxn {
         if (delete.request.hasIfVersion()) checks.add(Check.version(key, Version.of(delete.request.getIfVersion())));
         last.put(key, Delete.of(key));
       }
+    }
+    for (Write write : batch) {
+      // A put that another write replaces still needs its key.
+      ByteString key = Request.keyOf(write);
+      if (keepsTtl(write) && !keepsTtl(last.get(key))) checks.add(Check.present(key));
     }
     // Only a read shows whether a delete that a put replaces would have found its key.
     List<ByteString> replaced = batch.stream().filter(Delete.class::isInstance).map(Request::keyOf)
@@ -53,7 +63,10 @@ final class BatchTxn {
 
   private static NoriException rejection(List<Check> checks, TxnResult result) {
     TxnFailure failure = result.failure().orElseThrow();
-    if (!checks.get(failure.index()).message.hasVersion()) {
+    boolean isCheck = failure.reason() == TxnFailure.Reason.CHECK;
+    Kind kind = isCheck ? checks.get(failure.index()).message.getKind() : Kind.KIND_PRESENT;
+    if (kind == Kind.KIND_PRESENT) return NoriException.rejected(Code.VERSION_MISMATCH, Put.KEEP_NEEDS_KEY, result);
+    if (kind == Kind.KIND_ABSENT) {
       return NoriException.rejected(Code.ALREADY_EXISTS, "The key exists.", result);
     }
     String state = failure.current().isPresent() ? "has a different version" : "does not exist";

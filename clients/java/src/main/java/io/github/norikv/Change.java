@@ -39,8 +39,8 @@ public final class Change {
   }
 
   /**
-   * Tells an expiry from a deletion. Only a watch {@link Watch#withExpiries} has such changes. Their kind is
-   * {@link Kind#DELETE}, and they have the version and the expiry of the value that expired.
+   * Tells an expiry from a deletion. Its kind is {@link Kind#DELETE}, and it has the version and the expiry of the
+   * value that expired.
    *
    * @return whether the key has expired
    */

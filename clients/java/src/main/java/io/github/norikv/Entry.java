@@ -72,7 +72,7 @@ public final class Entry {
    */
   public Version version() {
     if (version == null && value != null) {
-      throw NoriException.invalid("The put of key " + Bytes.quote(key) + " has no version before it is committed");
+      throw NoriException.invalid("The put has no version before it is committed").at(key);
     }
     return require(version);
   }

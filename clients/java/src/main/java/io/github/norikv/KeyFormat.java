@@ -26,7 +26,7 @@ public final class KeyFormat {
     this.pattern = Pattern.compile(layout.stream().map(each -> {
       if (each instanceof KeyPart part) return "(" + part.pattern + ")";
       if (each instanceof String name && name.matches("[\\w-]+")) return name;
-      throw NoriException.invalid("A key part must be a type or a word, but is " + each);
+      throw NoriException.invalid("Element " + layout.indexOf(each) + " of a key format must be a type or a word");
     }).collect(Collectors.joining(":")));
   }
 
@@ -64,7 +64,12 @@ public final class KeyFormat {
     if (values.length >= parts.size()) {
       throw NoriException.invalid("A range takes fewer than " + parts.size() + " parts");
     }
-    return new KeyRange(prefixOf(values), parts.get(values.length), null, null);
+    KeyPart next = parts.get(values.length);
+    var names = new StringBuilder();
+    int at = IntStream.range(0, layout.size()).filter(each -> layout.get(each) instanceof KeyPart)
+        .skip(values.length).findFirst().orElseThrow();
+    while (++at < layout.size() && layout.get(at) instanceof String name) names.append(':').append(name);
+    return new KeyRange(prefixOf(values), next, names.toString(), at == layout.size(), null, null);
   }
 
   /**
@@ -75,7 +80,6 @@ public final class KeyFormat {
    */
   public List<Object> parse(String key) {
     Matcher match = pattern.matcher(key);
-    RuntimeException cause = null;
     try {
       if (match.matches()) {
         var values =
@@ -83,10 +87,9 @@ public final class KeyFormat {
         if (key(values.toArray()).equals(key)) return values;
       }
     } catch (IllegalArgumentException | DateTimeException | NoriException e) {
-      cause = e;
+      // It is no cause, because its message may quote the key.
     }
-    throw new NoriException(NoriException.Code.INVALID_ARGUMENT,
-        "The key " + Bytes.quote(Bytes.of(key)) + " has another format", cause);
+    throw NoriException.invalid("The key has another format").at(Bytes.of(key));
   }
 
   /** The key up to the first part that has no value, with its separator. */

@@ -1,5 +1,7 @@
 package io.github.norikv;
 
+import java.math.BigDecimal;
+import java.math.BigInteger;
 import java.net.URLDecoder;
 import java.nio.charset.StandardCharsets;
 import java.time.Instant;
@@ -8,7 +10,9 @@ import java.time.format.DateTimeFormatterBuilder;
 import java.time.temporal.ChronoUnit;
 import java.util.HexFormat;
 import java.util.Locale;
+import java.util.concurrent.atomic.AtomicLong;
 import java.util.regex.Pattern;
+import org.jspecify.annotations.Nullable;
 
 /** A type of value in a {@link KeyFormat}. docs/formats/key-format.md specifies the bytes. */
 public enum KeyPart {
@@ -18,12 +22,18 @@ public enum KeyPart {
   TAG("\\{[^}]+\\}", "a String that is not empty"),
   /** A {@code long} or {@code int} whose magnitude is below 2^53. It is parsed as a {@code Long}. */
   INTEGER("-?\\d{16}", "a long or int whose magnitude is below 2^53"),
-  /** Any number but NaN. It is not readable in the key, and is parsed as a {@code Double}. */
-  FLOAT("[0-9a-f]{16}", "a number"),
+  /**
+   * Any number but NaN and an integer that a {@code double} would round. It is not readable in the key, and is parsed
+   * as a {@code Double}.
+   */
+  FLOAT("[0-9a-f]{16}", "a number, but not NaN or an integer that a double would round (INT64 holds any long)"),
   /** An {@link Instant} in the years 0 to 9999, rounded down to milliseconds. */
-  DATE(".{24}", "an Instant in the years 0 to 9999");
+  DATE(".{24}", "an Instant in the years 0 to 9999"),
+  /** Any {@code long} or {@code int}, such as a Snowflake ID. It is parsed as a {@code Long}. */
+  INT64("-?\\d{19}", "a long or int");
 
   private static final long TEN_TO_16 = 10_000_000_000_000_000L;
+  private static final BigInteger TEN_TO_19 = BigInteger.TEN.pow(19);
   private static final long INTEGER_MAX = (1L << 53) - 1;
   private static final int DATE_LENGTH = 24;
   private static final DateTimeFormatter MILLIS =
@@ -52,7 +62,12 @@ public enum KeyPart {
       if (number >= 0 && number <= INTEGER_MAX) return String.format(Locale.ROOT, "%016d", number);
       if (number < 0 && number >= -INTEGER_MAX) return String.format(Locale.ROOT, "-%016d", TEN_TO_16 + number);
     }
-    if (this == FLOAT && value instanceof Number number && !Double.isNaN(number.doubleValue())) {
+    if (this == INT64 && (value instanceof Long || value instanceof Integer)) {
+      long number = ((Number) value).longValue();
+      if (number >= 0) return String.format(Locale.ROOT, "%019d", number);
+      return String.format(Locale.ROOT, "-%019d", TEN_TO_19.add(BigInteger.valueOf(number)));
+    }
+    if (this == FLOAT && value instanceof Number number && fitsDouble(number)) {
       long bits = Double.doubleToLongBits(number.doubleValue());
       return HexFormat.of().toHexDigits(number.doubleValue() < 0 ? ~bits : bits | Long.MIN_VALUE);
     }
@@ -60,7 +75,38 @@ public enum KeyPart {
       String text = MILLIS.format(instant.truncatedTo(ChronoUnit.MILLIS));
       if (text.length() == DATE_LENGTH) return text;
     }
-    throw NoriException.invalid("A key part must be " + expected + ", but is " + value);
+    String type = value == null ? "null" : value.getClass().getSimpleName();
+    throw NoriException.invalid("A key part must be " + expected + ", and this " + type + " is not");
+  }
+
+  private static boolean fitsDouble(Number number) {
+    double rounded = number.doubleValue();
+    boolean isWideInteger = number instanceof Long || number instanceof BigInteger || number instanceof AtomicLong;
+    if (!isWideInteger) return !Double.isNaN(rounded);
+    return Double.isFinite(rounded) && new BigDecimal(rounded).compareTo(new BigDecimal(number.toString())) == 0;
+  }
+
+  /** Null for a tag, which has no order. */
+  @Nullable Object lowest() {
+    return switch (this) {
+      case TEXT -> "";
+      case TAG -> null;
+      case INTEGER -> -INTEGER_MAX;
+      case FLOAT -> Double.NEGATIVE_INFINITY;
+      case DATE -> Instant.parse("0000-01-01T00:00:00Z");
+      case INT64 -> Long.MIN_VALUE;
+    };
+  }
+
+  /** Null for a tag or a text. */
+  @Nullable Object highest() {
+    return switch (this) {
+      case TEXT, TAG -> null;
+      case INTEGER -> INTEGER_MAX;
+      case FLOAT -> Double.POSITIVE_INFINITY;
+      case DATE -> Instant.parse("9999-12-31T23:59:59.999Z");
+      case INT64 -> Long.MAX_VALUE;
+    };
   }
 
   Object decode(String encoded) {
@@ -73,6 +119,10 @@ public enum KeyPart {
         yield Double.longBitsToDouble(bits < 0 ? bits ^ Long.MIN_VALUE : ~bits);
       }
       case DATE -> Instant.parse(encoded);
+      case INT64 -> {
+        var digits = new BigInteger(encoded).abs();
+        yield (encoded.startsWith("-") ? digits.subtract(TEN_TO_19) : digits).longValue();
+      }
     };
   }
 

@@ -19,7 +19,7 @@ final class LockHolderWatch {
   void ensureOpen() {
     if (watcher != null) return;
     hasSeenKey = false;
-    watcher = calls.watch().withInitial().withExpiries().open(calls.timer());
+    watcher = calls.watch().withInitial().open(calls.timer());
     read(watcher);
   }
 

@@ -20,17 +20,19 @@ import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 import org.jspecify.annotations.Nullable;
 
-/** The exception for every failure of this package. Match on {@link #code}, which is stable. */
+/**
+ * The exception for every failure of this package. Match on {@link #code}, which is stable. Neither its message nor
+ * that of a cause quotes a key or a value, so it is safe to log. {@link #key} has the key.
+ */
 public final class NoriException extends RuntimeException {
   private static final long serialVersionUID = 1;
-  private static final int KEYS_NAMED_MAX = 3;
   private static final Pattern FAILED_WRITE = Pattern.compile("\\((?:write|operation) ([0-9]{1,9})");
 
   /** The error code. The names are the same in all SDKs. */
   public enum Code {
     /** The call is invalid, and retrying cannot help. */
     INVALID_ARGUMENT,
-    /** The {@code ifVersion} condition failed. The write was not applied. */
+    /** The {@code ifVersion} condition failed, or {@code keepTtl} found no key. The write was not applied. */
     VERSION_MISMATCH,
     /** The {@code ifAbsent} condition failed. The write was not applied. */
     ALREADY_EXISTS,
@@ -99,8 +101,10 @@ public final class NoriException extends RuntimeException {
   /** The last key that a failed scan had delivered. */
   private @Nullable ByteString lastKey;
 
-  /** The key of a failed condition or increment. */
+  /** The key that the error concerns. */
   private @Nullable ByteString failedKey;
+
+  private transient @Nullable Exception codecFailure;
 
   /** The retry delay that the node requested, or 0. */
   final int retryAfterMs;
@@ -151,9 +155,25 @@ public final class NoriException extends RuntimeException {
   }
 
   /** Sets the key of a new error. */
-  NoriException at(ByteString key) {
+  NoriException at(@Nullable ByteString key) {
     failedKey = key;
     return this;
+  }
+
+  /** The exception of a JSON library may quote the value, so the cause has only its class and stack trace. */
+  static NoriException ofCodec(String verb, ByteString key, Exception failure) {
+    String reason = failure instanceof NoriException ? failure.getMessage()
+        : "the codec threw a " + failure.getClass().getName() + ", which codecFailure() returns";
+    var cause = new Exception(failure.getClass().getName());
+    cause.setStackTrace(failure.getStackTrace());
+    var error = new NoriException(Code.INVALID_ARGUMENT, "Cannot " + verb + " the value: " + reason, cause);
+    error.codecFailure = failure;
+    return error.at(key);
+  }
+
+  /** Gives a new error the key of the one that has led to it. */
+  NoriException atKeyOf(@Nullable Throwable other) {
+    return failedKey == null && other instanceof NoriException e ? at(e.failedKey) : this;
   }
 
   /** A channel could not be created, for example because the application mixes versions of gRPC. */
@@ -222,7 +242,7 @@ public final class NoriException extends RuntimeException {
     return code;
   }
 
-  /** {@return the key of a failed condition or increment} For one that is not UTF-8, use {@link #keyBytes}. */
+  /** {@return the key, if the error concerns a single one} For one that is not UTF-8, use {@link #keyBytes}. */
   public Optional<String> key() {
     return Optional.ofNullable(failedKey).map(Bytes::text);
   }
@@ -230,6 +250,11 @@ public final class NoriException extends RuntimeException {
   /** {@return the bytes of {@link #key}} */
   public Optional<byte[]> keyBytes() {
     return Optional.ofNullable(failedKey).map(ByteString::toByteArray);
+  }
+
+  /** {@return the exception of a {@link ValueCodec}'s conversion} Its message may quote the value. */
+  public Optional<Exception> codecFailure() {
+    return Optional.ofNullable(codecFailure);
   }
 
   /** {@return the key's current version, if a condition failed and the key exists} */
@@ -273,8 +298,7 @@ public final class NoriException extends RuntimeException {
   /** Returns the error of a scan or count whose snapshot this failure has ended. */
   NoriException afterLosingSnapshot(@Nullable ByteString key) {
     String what = key == null ? "The read lost its snapshot, also after starting again. Read current data"
-        : "The scan lost its snapshot after key " + Bytes.quote(key)
-            + ". Scan again, or read current data from that key on";
+        : "The scan lost its snapshot. Scan again, or read current data after lastKey()";
     var lost = as(code, what + " with snapshot(false). Cause: " + getMessage());
     lost.lastKey = key;
     return lost;
@@ -292,6 +316,7 @@ public final class NoriException extends RuntimeException {
   NoriException as(Code other, String message) {
     var copy = new NoriException(other, message, current, retryAfterMs, getCause());
     copy.failedKey = failedKey;
+    copy.codecFailure = codecFailure;
     return copy;
   }
 
@@ -302,27 +327,17 @@ public final class NoriException extends RuntimeException {
   }
 
   /**
-   * Appends the key of the failed request to the message. A node names no key, because its logs must not contain any.
-   * It gives the position of the write that has failed.
+   * Returns the error with the key of its request, if it concerns one. A node names no key, because its logs must not
+   * contain any. It gives the position of the write that has failed.
    *
    * @param keys those of the request, starting with its writes
    */
   NoriException withKeys(List<ByteString> keys) {
-    // transact itself names the key of a conflict.
-    if (keys.isEmpty() || code == Code.CONFLICT) return this;
+    if (keys.isEmpty() || failedKey != null) return this;
     Matcher failed = FAILED_WRITE.matcher(getMessage());
     int at = failed.find() ? Integer.parseInt(failed.group(1)) : keys.size();
-    List<ByteString> named = at < keys.size() ? List.of(keys.get(at)) : keys;
-    if (failedKey != null) named = List.of(failedKey);
-    List<String> texts = named.stream().limit(KEYS_NAMED_MAX).distinct().map(Bytes::quote).toList();
-    String message = getMessage().endsWith(".") ? getMessage() : getMessage() + ".";
-    var copy = as(code, message + (texts.size() > 1 ? " Keys: " : " Key: ") + String.join(", ", texts)
-        + (named.size() > KEYS_NAMED_MAX ? ", ..." : ""));
-    copy.expiresAtMs = expiresAtMs;
-    return switch (code) {
-      case VERSION_MISMATCH, ALREADY_EXISTS, OUT_OF_RANGE, NOT_A_NUMBER -> copy.at(named.get(0));
-      default -> copy;
-    };
+    if (at >= keys.size() && !keys.stream().allMatch(keys.getFirst()::equals)) return this;
+    return as(code, getMessage()).at(keys.get(at < keys.size() ? at : 0));
   }
 
   /** {@return class, code and message} */

@@ -11,7 +11,8 @@ import java.util.function.Consumer;
  *
  * <pre><code>
  * try (NoriLock lock = db.lock("{report}:lock")) {
- *   db.txn(Txn.create().check(lock.check()).write(Put.of("{report}:latest", buildReport())));
+ *   Txn write = Txn.create().check(lock.check()).write(Put.of("{report}:latest", buildReport()));
+ *   if (!db.txn(write).isCommitted()) throw new IllegalStateException("The lock was lost");
  * }
  * </code></pre>
  *

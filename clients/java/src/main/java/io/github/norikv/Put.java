@@ -4,10 +4,13 @@ import com.google.errorprone.annotations.CheckReturnValue;
 import com.google.protobuf.ByteString;
 import io.github.norikv.v1.PutRequest;
 import java.time.Duration;
+import org.jspecify.annotations.Nullable;
 
 /** An immutable put request, for conditions, TTLs and batches: {@code Put.of("a", "1").ifAbsent()}. */
 @CheckReturnValue
 public final class Put implements Write {
+  static final String KEEP_NEEDS_KEY = "keepTtl needs an existing key; create it with a TTL";
+
   final PutRequest request;
   final boolean keepsTtl;
 
@@ -24,8 +27,16 @@ public final class Put implements Write {
     return new Put(request.toBuilder().clearIfAbsent().clearIfVersion().build(), keepsTtl);
   }
 
-  boolean hasBothConditions() {
-    return request.getIfAbsent() && request.hasIfVersion();
+  /** Why no state of the key satisfies the conditions, or null. */
+  @Nullable String contradiction() {
+    if (!request.getIfAbsent()) return null;
+    if (request.hasIfVersion()) return "A put cannot have both ifAbsent and ifVersion; remove one of them";
+    return keepsTtl ? "A put cannot have both ifAbsent and keepTtl. " + KEEP_NEEDS_KEY : null;
+  }
+
+  /** A key that an update creates has no expiry to keep. */
+  Put creating() {
+    return new Put(request, false).ifAbsent();
   }
 
   /**
@@ -86,7 +97,9 @@ public final class Put implements Write {
   }
 
   /**
-   * Keeps the key's expiry instead of removing it. An absent key gets none. It excludes {@link #ttl}.
+   * Keeps the key's expiry instead of removing it. If the key does not exist, the put fails with
+   * {@link NoriException.Code#VERSION_MISMATCH}, and a {@link Txn} is rejected. It excludes {@link #ttl} and
+   * {@link #ifAbsent}.
    *
    * @return a copy that keeps the expiry
    */

@@ -111,7 +111,7 @@ record Request<R>(@Nullable ByteString key, Consistency consistency, @Nullable S
     return writes.isEmpty() ? key : keyOf(writes.get(0));
   }
 
-  /** For the message of its error. The keys of writes are first, and a scan has none. */
+  /** For the key of its error. The keys of writes are first, and a scan has none. */
   List<ByteString> keys() {
     if (txn == null) return key != null ? List.of(key) : writes.stream().map(Request::keyOf).toList();
     var keys = new ArrayList<ByteString>();
@@ -166,9 +166,7 @@ record Request<R>(@Nullable ByteString key, Consistency consistency, @Nullable S
         checkKey(put.request.getKey());
         checkValue(put.request.getValue());
         checkVersion(put.request.getIfVersion());
-        if (put.hasBothConditions()) {
-          throw NoriException.invalid("A put cannot have both ifAbsent and ifVersion; remove one of them");
-        }
+        if (put.contradiction() != null) throw NoriException.invalid(put.contradiction());
       } else if (write instanceof Delete delete) {
         checkKey(delete.request.getKey());
         checkVersion(delete.request.getIfVersion());

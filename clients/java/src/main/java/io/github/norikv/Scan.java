@@ -42,13 +42,16 @@ public final class Scan implements Iterable<Entry> {
   private final long limit;
   /** Null until the application has chosen. */
   private final @Nullable Boolean inSnapshot;
+  /** See {@link KeyRange#isOpen}. Such a scan can be read, but not deleted. */
+  private final boolean isOpenRange;
 
   Scan(Supplier<ScanSource> sources, @Nullable String traceparent, ScanRequest request, long limit) {
-    this(sources, traceparent, request, limit, null);
+    this(sources, traceparent, request, limit, null, false);
   }
 
   private Scan(Supplier<ScanSource> sources, @Nullable String traceparent, ScanRequest request, long limit,
-      @Nullable Boolean inSnapshot) {
+      @Nullable Boolean inSnapshot, boolean isOpenRange) {
+    this.isOpenRange = isOpenRange;
     this.inSnapshot = inSnapshot;
     this.sources = sources;
     this.traceparent = traceparent;
@@ -57,7 +60,7 @@ public final class Scan implements Iterable<Entry> {
   }
 
   private Scan with(ScanRequest.Builder changed) {
-    return new Scan(sources, traceparent, changed.build(), limit, inSnapshot);
+    return new Scan(sources, traceparent, changed.build(), limit, inSnapshot, isOpenRange);
   }
 
   /**
@@ -83,8 +86,7 @@ public final class Scan implements Iterable<Entry> {
 
   private Scan prefix(ByteString prefix) {
     if (!Bytes.prefix(prefix, "omit prefix()").startsWith(request.getPrefix())) {
-      throw NoriException.invalid("The prefix " + Bytes.quote(prefix) + " would replace "
-          + Bytes.quote(request.getPrefix()) + ". A scan has one prefix, so a second must start with the first");
+      throw NoriException.invalid("A scan has one prefix, so a second must start with the first");
     }
     return with(request.toBuilder().setPrefix(prefix));
   }
@@ -150,15 +152,20 @@ public final class Scan implements Iterable<Entry> {
   }
 
   /**
-   * Sets the prefix and bounds of a {@link KeyFormat#range}.
+   * Sets the prefix and bounds of a {@link KeyFormat#range}. A narrower bound of this scan remains.
    *
    * @param keys the range
    * @return the modified scan
    */
   public Scan range(KeyRange keys) {
-    Scan scan = keys.prefix.isEmpty() ? this : prefix(keys.prefix);
-    if (keys.start != null) scan = scan.from(keys.start);
-    return keys.end == null ? scan : scan.before(keys.end);
+    var range = (keys.prefix.isEmpty() ? this : prefix(keys.prefix)).request.toBuilder();
+    ByteString start = Bytes.of(keys.start());
+    ByteString end = keys.end() == null ? null : Bytes.of(keys.end());
+    // The range may replace an invalid bound, which a later check would miss.
+    ScanBounds.check(range.build());
+    if (Bytes.ORDER.compare(start, range.getStart()) > 0) range.setStart(start).setStartExclusive(false);
+    if (end != null && (!range.hasEnd() || Bytes.ORDER.compare(end, range.getEnd()) < 0)) range.setEnd(end);
+    return new Scan(sources, traceparent, range.build(), limit, inSnapshot, keys.isOpen());
   }
 
   /**
@@ -169,7 +176,7 @@ public final class Scan implements Iterable<Entry> {
    */
   public Scan limit(long entries) {
     if (entries < 0) throw NoriException.invalid("The limit is " + entries + "; it must be 0 or more");
-    return new Scan(sources, traceparent, request, entries, inSnapshot);
+    return new Scan(sources, traceparent, request, entries, inSnapshot, isOpenRange);
   }
 
   /**
@@ -224,12 +231,16 @@ public final class Scan implements Iterable<Entry> {
     if (!isWanted && !(sources.get() instanceof ScanSource.Direct)) {
       throw NoriException.invalid("A snapshot or transaction always reads at one instant; scan through the client");
     }
-    return new Scan(sources, traceparent, request, limit, isWanted);
+    return new Scan(sources, traceparent, request, limit, isWanted, isOpenRange);
   }
 
   /** An unset variable must not widen the range. */
   ScanRequest.Builder rangeToDelete() {
     ScanBounds.check(request);
+    if (isOpenRange) {
+      throw NoriException.invalid("The range of a key format without a fixed name may hold other keys, and nothing was"
+          + " deleted. Give the format a fixed name, or give both bounds");
+    }
     boolean isOpen = request.getPrefix().isEmpty() && !(request.hasStart() && request.hasEnd());
     if (isOpen || request.hasStart() && request.getStart().isEmpty() || limit != Long.MAX_VALUE) {
       throw NoriException.invalid("deleteRange needs a prefix or both bounds, and takes no limit or empty bound");
@@ -272,7 +283,8 @@ public final class Scan implements Iterable<Entry> {
     }
     PageCursor from = PageCursor.decode(request, cursor);
     // One more entry shows whether this page is the last.
-    Scan rest = new Scan(sources, traceparent, from.range(request).build(), size + 1, Boolean.TRUE.equals(inSnapshot));
+    Scan rest = new Scan(sources, traceparent, from.range(request).build(), size + 1, Boolean.TRUE.equals(inSnapshot),
+        isOpenRange);
     var found = new ArrayList<>(rest.new Pages(request).stream().toList());
     Optional<String> onward = Optional.empty();
     if (found.size() > size) {

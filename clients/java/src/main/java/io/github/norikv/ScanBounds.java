@@ -14,12 +14,12 @@ final class ScanBounds {
     String low = range.getStartExclusive() ? "after" : "from";
     if (prefix.isEmpty() && range.hasStart() && start.isEmpty()) throw isEmpty(low);
     if (prefix.isEmpty() && range.hasEnd() && end.isEmpty()) throw isEmpty("before");
-    if (!start.isEmpty() && !start.startsWith(prefix)) throw lacksPrefix(low, start, prefix);
+    if (!start.isEmpty() && !start.startsWith(prefix)) throw lacksPrefix(low);
     if (!range.hasEnd()) return;
-    if (!end.startsWith(prefix) && !end.equals(successorOf(prefix))) throw lacksPrefix("before", end, prefix);
+    if (!end.startsWith(prefix) && !end.equals(successorOf(prefix))) throw lacksPrefix("before");
     if (Bytes.ORDER.compare(start, end) > 0) {
-      throw NoriException.invalid(low + "(" + Bytes.quote(start) + ") is above before(" + Bytes.quote(end)
-          + "), which selects no key. The lower bound is " + low + ", also with reverse");
+      throw NoriException.invalid(
+          low + "() is above before(), which selects no key. The lower bound is " + low + ", also with reverse");
     }
   }
 
@@ -27,9 +27,8 @@ final class ScanBounds {
     return NoriException.invalid("The key of " + name + "() is empty. Add a prefix, or omit the call");
   }
 
-  private static NoriException lacksPrefix(String name, ByteString bound, ByteString prefix) {
-    return NoriException.invalid(name + "(" + Bytes.quote(bound) + ") lacks the prefix " + Bytes.quote(prefix)
-        + ". A bound is a whole key: put the prefix before it");
+  private static NoriException lacksPrefix(String name) {
+    return NoriException.invalid(name + "() lacks the prefix. A bound is a whole key: put the prefix before it");
   }
 
   /** The first key after all those with the prefix. If there is none, the prefix itself. */

@@ -205,6 +205,6 @@ final class TransactLoop implements TransactRun.Sender {
     String reason = latest == null ? "Its function did not return in time" : latest.getMessage();
     if (request != null) reason = (latest == null ? "" : reason + ". Then a request failed: ") + request.getMessage();
     return new NoriException(code, "The transaction did not commit " + limit + ", and wrote nothing. " + reason,
-        request == null ? latest : request);
+        request == null ? latest : request).atKeyOf(latest).atKeyOf(request);
   }
 }

@@ -23,7 +23,6 @@ import java.util.concurrent.atomic.AtomicInteger;
 import java.util.concurrent.atomic.AtomicReference;
 import java.util.concurrent.locks.ReentrantLock;
 import java.util.function.Supplier;
-import java.util.stream.Collectors;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -46,7 +45,6 @@ final class TransactRun {
 
   private record Scanned(ScanRequest request, KeyRange covered) {}
 
-  private static final int KEYS_NAMED_MAX = 5;
   private static final String NOT_COMMITTED = ", so nothing was written.";
 
   private final Sender sender;
@@ -148,7 +146,7 @@ final class TransactRun {
         var found = ViewRequests.readInParts(missing, this::sendInView);
         for (int i = 0; i < missing.size(); i++) reads.put(missing.get(i), found.get(i));
       } catch (NoriException e) {
-        throw fail(e, missing.get(0), describe(missing));
+        throw fail(e, missing.get(0), "a key", missing.size() == 1 ? missing.get(0) : null);
       }
       return keys.stream().map(key -> writes.changes(key) ? writes.get(key, reads) : reads.get(key)).toList();
     });
@@ -191,7 +189,7 @@ final class TransactRun {
       pages.add(new Scanned(request, page.getCovered()));
       return page;
     } catch (NoriException e) {
-      throw fail(e, hintOf(request), describe(request));
+      throw fail(e, hintOf(request), "a range", onlyKey(request));
     }
   }
 
@@ -214,9 +212,10 @@ final class TransactRun {
     return response;
   }
 
-  private NoriException fail(NoriException error, ByteString hint, String subject) {
+  private NoriException fail(NoriException error, ByteString hint, String subject, @Nullable ByteString key) {
     contended = hint;
-    failure.compareAndSet(null, error.code() == Code.CONFLICT ? conflict(subject + ": " + error.getMessage()) : error);
+    boolean isConflict = error.code() == Code.CONFLICT;
+    failure.compareAndSet(null, isConflict ? conflict(subject + ": " + error.getMessage()).at(key) : error);
     return failure();
   }
 
@@ -278,22 +277,21 @@ final class TransactRun {
     if (response.getFailure().getReason() == Reason.REASON_CHANGED && index >= 0 && index < pages.size()) {
       String why = "The range or a leader has changed, or the run exceeded its limit of 10 s";
       contended = hintOf(pages.get(index).request);
-      throw conflict(describe(pages.get(index).request) + ": " + why);
+      throw conflict("a range: " + why).at(onlyKey(pages.get(index).request));
     }
     TxnResult result = TxnCodec.decode(request, response);
     if (result.isCommitted()) return result;
     TxnFailure failed = result.failure().orElseThrow();
-    String key = "key " + Bytes.quote(Bytes.of(failed.keyBytes()));
-    String untouchable = "The touched " + key + " does not exist";
+    String absent = "A touch or keepTtl needs an existing key; create it with a TTL. The key does not exist";
     throw switch (failed.reason()) {
-      case BOUNDS -> rejected(Code.OUT_OF_RANGE, "The increment of " + key + " would leave its bounds", result);
-      case ABSENT -> rejected(Code.VERSION_MISMATCH, untouchable, result);
+      case BOUNDS -> rejected(Code.OUT_OF_RANGE, "An increment would leave its bounds", result);
+      case ABSENT -> rejected(Code.VERSION_MISMATCH, absent, result);
       case CHECK -> {
         contended = request.getChecks(index).getKey();
-        if (index < readCount) yield conflict(key);
-        if (index >= readCount + writes.checks.size()) yield rejected(Code.VERSION_MISMATCH, untouchable, result);
+        if (index < readCount) yield conflict("a key").at(contended);
+        if (index >= readCount + writes.checks.size()) yield rejected(Code.VERSION_MISMATCH, absent, result);
         boolean exists = request.getChecks(index).getKind() == TxnCheck.Kind.KIND_ABSENT;
-        yield rejected(exists ? Code.ALREADY_EXISTS : Code.VERSION_MISMATCH, "The check of " + key + " failed", result);
+        yield rejected(exists ? Code.ALREADY_EXISTS : Code.VERSION_MISMATCH, "The check of a key failed", result);
       }
     };
   }
@@ -303,22 +301,14 @@ final class TransactRun {
   }
 
   NoriException refusal(String reason, @Nullable String advice, @Nullable Throwable cause) {
-    return new NoriException(Code.INVALID_ARGUMENT, reason + NOT_COMMITTED + " " + advice, cause);
+    return new NoriException(Code.INVALID_ARGUMENT, reason + NOT_COMMITTED + " " + advice, cause).atKeyOf(cause);
   }
 
   private static NoriException conflict(String subject) {
     return new NoriException(Code.CONFLICT, "Conflict on " + subject, null);
   }
 
-  private static String describe(List<ByteString> keys) {
-    return keys.stream().limit(KEYS_NAMED_MAX).map(Bytes::quote)
-        .collect(Collectors.joining(" or ", "key ", keys.size() > KEYS_NAMED_MAX ? " or another" : ""));
-  }
-
-  private static String describe(ScanRequest range) {
-    if (range.getEndInclusive() && range.getStart().equals(range.getEnd())) return describe(List.of(range.getEnd()));
-    return (range.getPrefix().isEmpty() ? "all keys" : "prefix " + Bytes.quote(range.getPrefix()))
-        + (range.hasStart() ? " from " + Bytes.quote(range.getStart()) : "")
-        + (range.hasEnd() ? " to " + Bytes.quote(range.getEnd()) : "");
+  private static @Nullable ByteString onlyKey(ScanRequest range) {
+    return range.getEndInclusive() && range.getStart().equals(range.getEnd()) ? range.getEnd() : null;
   }
 }

@@ -11,9 +11,10 @@ import java.util.stream.Stream;
  * An immutable transaction for {@link NoriClient#txn}. Each method returns a copy with more checks, reads or writes:
  *
  * <pre><code>
- * Txn.create()
+ * TxnResult result = db.txn(Txn.create()
  *     .check(Check.absent("show:7:booking:ann"))
- *     .write(Put.of("show:7:booking:ann", "row 4"), Increment.of("show:7:seats").by(-1).min(0))
+ *     .write(Put.of("show:7:booking:ann", "row 4"), Increment.of("show:7:seats").by(-1).min(0)));
+ * if (!result.isCommitted()) System.out.println("not booked");
  * </code></pre>
  *
  * <p>Checks and reads see the state before the writes, in whatever order they were added. The keys may be in any

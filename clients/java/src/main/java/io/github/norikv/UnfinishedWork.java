@@ -74,7 +74,7 @@ final class UnfinishedWork {
   static void refuseFutures(Object value) {
     walk(value, each -> {
       if (!(each instanceof Future || each instanceof CompletionStage)) return null;
-      throw new IllegalArgumentException("it is or contains a future; wait for its result first, as with join()");
+      throw NoriException.invalid("it is or contains a future; wait for its result first, as with join()");
     });
   }
 

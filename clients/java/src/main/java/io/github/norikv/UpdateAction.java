@@ -104,7 +104,8 @@ public final class UpdateAction {
     Put put = putOfKey.apply(key);
     boolean hasExpiryOption = put.keepsTtl || put.request.getTtlMs() > 0;
     if (persists && hasExpiryOption) throw NoriException.invalid("persist excludes ttl and keepTtl");
-    if (found.isEmpty()) return put.ifAbsent();
+    if (put.keepsTtl && put.request.getTtlMs() > 0) throw NoriException.invalid("ttl excludes keepTtl");
+    if (found.isEmpty()) return put.creating();
     // A touch keeps the version, so even a key that was read without an expiry may have one by now.
     return (persists || hasExpiryOption ? put : put.keepTtl()).ifVersion(found.get().version());
   }

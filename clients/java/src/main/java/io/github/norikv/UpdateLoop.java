@@ -137,8 +137,8 @@ final class UpdateLoop<T> {
   }
 
   private NoriException gaveUp(Code code, String limit, String option) {
-    return new NoriException(code, "The update was not applied: key " + Bytes.quote(key) + " changed " + conflicts
-        + " times " + limit + ". Retry, or raise " + option, null);
+    return new NoriException(code, "The update was not applied: its key changed " + conflicts
+        + " times " + limit + ". Retry, or raise " + option, null).at(key);
   }
 
   private T resultOf(Write write, WriteResult written) {

@@ -10,8 +10,8 @@ import java.util.Optional;
  *
  * <pre>{@code ValueCodec<Show> shows = ValueCodec.of(gson::toJson, json -> gson.fromJson(json, Show.class));}</pre>
  *
- * <p>A conversion that throws or returns null causes {@link NoriException.Code#INVALID_ARGUMENT}, which names the key.
- * So does a value that is an {@link Entry}, a future, or a collection with one.
+ * <p>A conversion that throws or returns null causes {@link NoriException.Code#INVALID_ARGUMENT}. So does a value that
+ * is an {@link Entry}, a future, or a collection with one. {@link NoriException#codecFailure} has what it has thrown.
  *
  * @param <T> the type of the objects
  */
@@ -56,11 +56,13 @@ public final class ValueCodec<T> {
 
   ByteString encode(ByteString key, T value) {
     return convert("encode", key, value, each -> {
-      UnfinishedWork.refuseFutures(Objects.requireNonNull(each, "it is null"));
+      if (each == null) throw NoriException.invalid("it is null");
+      UnfinishedWork.refuseFutures(each);
       if ((each instanceof Optional<?> found ? found.orElse(null) : each) instanceof Entry) {
-        throw new IllegalArgumentException("it is an Entry; pass its value");
+        throw NoriException.invalid("it is an Entry; pass its value");
       }
-      return Bytes.of(encoder.apply(each));
+      String text = encoder.apply(each);
+      return text == null ? null : Bytes.of(text);
     });
   }
 
@@ -71,11 +73,12 @@ public final class ValueCodec<T> {
 
   private static <A, B> B convert(String verb, ByteString key, A value, Conversion<A, B> conversion) {
     try {
-      return Objects.requireNonNull(conversion.apply(value), "the codec returned null");
+      B converted = conversion.apply(value);
+      if (converted == null) throw NoriException.invalid("the codec returned null");
+      return converted;
     } catch (Exception e) {
       if (e instanceof InterruptedException) Thread.currentThread().interrupt();
-      throw new NoriException(Code.INVALID_ARGUMENT,
-          "Cannot " + verb + " the value of key " + Bytes.quote(key) + ": " + e.getMessage(), e);
+      throw NoriException.ofCodec(verb, key, e);
     }
   }
 }

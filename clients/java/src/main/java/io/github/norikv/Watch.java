@@ -33,7 +33,8 @@ public final class Watch {
   private final WatchRequest request;
 
   Watch(Session session, long timeoutMs) {
-    this(session, timeoutMs, WatchRequest.newBuilder().setProgressIntervalMs(PROGRESS_MS_DEFAULT).build());
+    this(session, timeoutMs, WatchRequest.newBuilder().setProgressIntervalMs(PROGRESS_MS_DEFAULT).setExpiries(true)
+        .build());
   }
 
   private Watch(Session session, long timeoutMs, WatchRequest request) {
@@ -135,15 +136,6 @@ public final class Watch {
   }
 
   /**
-   * Also delivers a change when a key expires: see {@link Change#isExpiry}.
-   *
-   * @return the modified watch
-   */
-  public Watch withExpiries() {
-    return with(request.toBuilder().setExpiries(true));
-  }
-
-  /**
    * Lets no Raft group wait for another, so a transaction may arrive in parts.
    *
    * @return the modified watch
@@ -180,16 +172,24 @@ public final class Watch {
   }
 
   /**
-   * Starts the watch without blocking. It is established once the first batch has arrived, so wait for that before you
-   * write something that you expect to see. Only the first batch has a deadline: the client's timeout.
+   * Starts the watch. Without {@link #withInitial} or {@link #after}, it waits for the first batch, which is empty and
+   * not synced, so the watcher delivers every write that follows this call. Otherwise it does not block. Only the first
+   * batch has a deadline: the client's timeout. The watcher reports a failed start when it is read.
    *
    * @return the source of batches, which must be closed
    */
   public Watcher open() {
-    return open(OwnCalls.check(session).dispatcher.loop);
+    boolean startsNow = !request.getInitial() && request.getCursor().isEmpty();
+    Watcher watcher = open(OwnCalls.check(session).dispatcher.loop, startsNow);
+    if (startsNow) watcher.awaitStart();
+    return watcher;
   }
 
   Watcher open(Timer timer) {
+    return open(timer, false);
+  }
+
+  private Watcher open(Timer timer, boolean pausesAtStart) {
     int ranges = request.getKeysCount() + request.getPrefixesCount();
     if (ranges < 1 || ranges > RANGES_MAX) {
       throw NoriException.invalid("The watch has " + ranges + " keys and prefixes; it needs 1 to " + RANGES_MAX
@@ -200,7 +200,7 @@ public final class Watch {
       Request.checkSize("The prefix", prefix.size(), Request.KEY_BYTES_MAX);
     }
     Request.checkSize("The watch request", request.getSerializedSize(), REQUEST_BYTES_MAX);
-    var stream = new WatchStream(session, timer, request, timeoutMs);
+    var stream = new WatchStream(session, timer, request, timeoutMs, pausesAtStart);
     stream.start();
     return stream.watcher;
   }

@@ -33,7 +33,7 @@ public final class WatchBatch {
     var known = new ArrayList<Change>(count);
     for (int i = 0; i < count; i++) {
       int kind = response.getKinds().byteAt(i);
-      if (kind < 1 || kind > KINDS.size() || kind == EXPIRE && !response.getExpiries()) continue;
+      if (kind < 1 || kind > KINDS.size()) continue;
       var version = new Version((long) response.getTerms(i), (long) response.getIndexes(i));
       long expiresAtMs = hasExpiries ? (long) response.getExpiriesMs(i) : 0;
       known.add(new Change(KINDS.get(kind - 1), kind == EXPIRE, response.getKeys(i), response.getValues(i), version,

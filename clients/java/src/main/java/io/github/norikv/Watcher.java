@@ -8,6 +8,7 @@ import java.util.NoSuchElementException;
 import java.util.Optional;
 import java.util.Queue;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
@@ -34,6 +35,8 @@ public final class Watcher implements Iterable<WatchBatch>, AutoCloseable {
   /** Also guards the fields below. No thread blocks or runs the application's code while it holds this monitor. */
   private final Queue<Arrival> ready = new ArrayDeque<>(2);
   private final Queue<Wait> waits = new ArrayDeque<>(1);
+  /** Completes with the first batch, or the end of the watch. */
+  private final CountDownLatch started = new CountDownLatch(1);
   private int readyBytes;
   /** The last of the ready batches reports a lost connection. */
   private boolean isInterrupted;
@@ -103,6 +106,17 @@ public final class Watcher implements Iterable<WatchBatch>, AutoCloseable {
     stream.stop();
   }
 
+  /** An interrupt closes the watch, because it would miss the caller's next writes. */
+  void awaitStart() {
+    try {
+      started.await();
+    } catch (InterruptedException e) {
+      close();
+      Thread.currentThread().interrupt();
+      throw NoriException.interrupted();
+    }
+  }
+
   private Optional<WatchBatch> await(long timeoutNanos) {
     if (Thread.currentThread().isInterrupted()) throw NoriException.interrupted();
     Wait wait = enqueue(new Wait(false));
@@ -147,6 +161,7 @@ public final class Watcher implements Iterable<WatchBatch>, AutoCloseable {
       ready.add(new Arrival(batch, bytes, timer.now()));
       readyBytes += bytes;
       isInterrupted = isInterruption;
+      started.countDown();
       serveWaits();
     }
   }
@@ -155,6 +170,7 @@ public final class Watcher implements Iterable<WatchBatch>, AutoCloseable {
   void fail(NoriException error) {
     synchronized (ready) {
       if (failure == null) failure = error;
+      started.countDown();
       serveWaits();
     }
   }

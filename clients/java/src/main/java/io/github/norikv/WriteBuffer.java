@@ -27,13 +27,13 @@ final class WriteBuffer {
   /** For each checked key: whether it was put, deleted or incremented after its latest check. */
   private final Map<ByteString, Boolean> isWrittenSinceCheck = new HashMap<>();
   private final Map<ByteString, TxnWrite> writes = new LinkedHashMap<>();
-  /** The keys whose touch a later write has replaced. They must still exist. */
+  /** The keys whose touch or {@code keepTtl} a later write has replaced. They must still exist. */
   final List<ByteString> touched = new ArrayList<>();
   /** The function's conditions on the stored state. */
   final List<TxnCheck> checks = new ArrayList<>();
   private @Nullable NoriException rejection;
 
-  /** The first check or increment that has failed against the function's own writes. */
+  /** The first check, increment or {@code keepTtl} that has failed against the function's own writes. */
   @Nullable NoriException rejection() {
     return rejection;
   }
@@ -55,17 +55,26 @@ final class WriteBuffer {
     if (check.getKind() == (isDeleted ? TxnCheck.Kind.KIND_ABSENT : TxnCheck.Kind.KIND_PRESENT)) return;
     rejection = new NoriException(
         check.getKind() == TxnCheck.Kind.KIND_ABSENT ? Code.ALREADY_EXISTS : Code.VERSION_MISMATCH,
-        "The check of key " + Bytes.quote(key) + " failed after the transaction's own write", null).at(key);
+        "The check of a key failed after the transaction's own write", null).at(key);
   }
 
   void add(TxnWrite write) {
     ByteString key = write.getKey();
     TxnWrite first = writes.get(key);
     boolean incrementsOwn = write.getKind() == Kind.KIND_INCREMENT && first != null && isPutOrDelete(first);
-    writes.merge(key, write, incrementsOwn ? this::incrementOwn : WriteBuffer::merge);
-    if (write.getKind() == Kind.KIND_TOUCH) return;
-    if (first != null && first.getKind() == Kind.KIND_TOUCH) touched.add(key);
-    isWrittenSinceCheck.replace(key, true);
+    TxnWrite merged = writes.merge(key, write, incrementsOwn ? this::incrementOwn : WriteBuffer::merge);
+    if (write.getKind() != Kind.KIND_TOUCH) isWrittenSinceCheck.replace(key, true);
+    if (first == null) return;
+    if (needsKey(first) && !needsKey(merged)) touched.add(key);
+    if (first.getKind() == Kind.KIND_DELETE && write.getKind() == Kind.KIND_PUT_KEEP_TTL && rejection == null) {
+      rejection = new NoriException(Code.VERSION_MISMATCH,
+          Put.KEEP_NEEDS_KEY + ". The transaction has deleted the key", null).at(key);
+    }
+  }
+
+  /** Whether a node rejects the write for an absent key. */
+  private static boolean needsKey(TxnWrite write) {
+    return write.getKind() == Kind.KIND_TOUCH || write.getKind() == Kind.KIND_PUT_KEEP_TTL;
   }
 
   /** Returns the put that has the effect of a put or delete and the increment that follows it. */
@@ -83,15 +92,14 @@ final class WriteBuffer {
   /** Returns the value after an increment, as a node computes it. {@code stored} is null for an absent key. */
   private static ByteString addTo(@Nullable ByteString stored, TxnWrite increment) {
     String text = stored == null ? "0" : stored.toStringUtf8();
-    String key = Bytes.quote(increment.getKey());
     if (!COUNTER.matcher(text).matches() || new BigInteger(text).bitLength() >= Long.SIZE) {
-      throw new NoriException(Code.NOT_A_NUMBER, "The incremented key " + key + " is not a 64-bit integer", null)
+      throw new NoriException(Code.NOT_A_NUMBER, "The incremented key is not a 64-bit integer", null)
           .at(increment.getKey());
     }
     BigInteger sum = new BigInteger(text).add(BigInteger.valueOf(increment.getBy()));
     if (sum.bitLength() >= Long.SIZE || increment.hasMin() && sum.longValue() < increment.getMin()
         || increment.hasMax() && sum.longValue() > increment.getMax()) {
-      throw new NoriException(Code.OUT_OF_RANGE, "The increment of key " + key + " would leave its bounds", null)
+      throw new NoriException(Code.OUT_OF_RANGE, "An increment would leave its bounds", null)
           .at(increment.getKey());
     }
     return ByteString.copyFromUtf8(sum.toString());
@@ -116,8 +124,7 @@ final class WriteBuffer {
   }
 
   static NoriException unknownCounter(ByteString key) {
-    return NoriException.invalid(
-        "The transaction has incremented key " + Bytes.quote(key) + ". Read first, and then increment");
+    return NoriException.invalid("The transaction has incremented this key. Read first, and then increment").at(key);
   }
 
   private static boolean isPut(TxnWrite write) {
@@ -163,14 +170,14 @@ final class WriteBuffer {
     if (second.hasMin() && (!sum.hasMin() || second.getMin() > sum.getMin())) sum.setMin(second.getMin());
     if (second.hasMax() && (!sum.hasMax() || second.getMax() < sum.getMax())) sum.setMax(second.getMax());
     if (sum.hasMin() && sum.hasMax() && sum.getMin() > sum.getMax()) {
-      throw NoriException.invalid("No value of key " + Bytes.quote(first.getKey())
-          + " is within the bounds of both increments. Read first, and then put the result");
+      throw NoriException.invalid("No value of the key is within the bounds of both increments."
+          + " Read first, and then put the result").at(first.getKey());
     }
     return sum.build();
   }
 
   private static NoriException cannotMerge(TxnWrite first) {
-    return NoriException.invalid("This write of key " + Bytes.quote(first.getKey())
-        + " cannot follow the earlier one in one transaction. Read first, and then put the result");
+    return NoriException.invalid("This write of a key cannot follow the earlier one in one transaction."
+        + " Read first, and then put the result").at(first.getKey());
   }
 }

@@ -64,7 +64,7 @@ server=packages/norikv-server/test
 # Releases before 0.8.0 get its cluster harness. Today's runs commands that they lack.
 if git merge-base --is-ancestor "$commit" e538186c; then
   git archive "e538186c:$server" node-process.ts cluster/launch.ts cluster/requests.ts cluster/server-cluster.ts \
-    cluster/handshake.ts cluster/https-fetch.ts cluster/init-request.ts cluster/child/routes.cjs | tar -x -C "$server"
+    cluster/handshake.ts cluster/https-fetch.ts cluster/child/routes.cjs | tar -x -C "$server"
 fi
 PATH="$PWD/node_modules/.bin:$PATH"
 for name in "$@"; do

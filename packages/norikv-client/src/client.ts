@@ -124,14 +124,13 @@ export class NoriClient extends BaseClient implements AsyncDisposable {
   }
 
   put(key: Bytes, value: Bytes, options: PutOptions = NO_OPTIONS, extra?: never): Promise<PutResult> {
-    return this.#write(() => putRow(key, value, checkCall(options, PUT, extra)), options) as Promise<PutResult>;
+    const makeRow = (): WriteRow => putRow(key, value, checkCall(options, PUT, extra));
+    return this.#scope.guard.rejection() ?? (this.#write(makeRow, options) as Promise<PutResult>);
   }
 
   delete(key: Bytes, options: DeleteOptions = NO_OPTIONS, extra?: never): Promise<DeleteResult> {
-    return this.#write(
-      () => deleteRow(key, checkCall(options, DELETE, extra).ifVersion),
-      options,
-    ) as Promise<DeleteResult>;
+    const makeRow = (): WriteRow => deleteRow(key, checkCall(options, DELETE, extra).ifVersion);
+    return this.#scope.guard.rejection() ?? (this.#write(makeRow, options) as Promise<DeleteResult>);
   }
 
   /**
@@ -145,6 +144,7 @@ export class NoriClient extends BaseClient implements AsyncDisposable {
     options: BatchOptions = NO_OPTIONS,
     extra?: never,
   ): Promise<BatchResult[]> {
+    this.#scope.guard.check();
     const { atomic } = checkCall(options, BATCH, extra);
     if (atomic !== undefined && typeof atomic !== 'boolean') throw invalidArgument('atomic must be true or false');
     const rows = batchRows(operations);
@@ -154,7 +154,7 @@ export class NoriClient extends BaseClient implements AsyncDisposable {
     checkAtomic(rows);
     const shard = this.#shardOf(rows[0]!.key);
     const operation = new Operation(rows[0]!, Consistency.UNSPECIFIED, rows);
-    return this.#scope.ownWrites.record(this.#submit(operation, shard, options), rows) as Promise<BatchResult[]>;
+    return this.#submit(operation, shard, options) as Promise<BatchResult[]>;
   }
 
   async #batchSeparately(rows: readonly WriteRow[], options: OperationOptions): Promise<BatchResult[]> {
@@ -174,6 +174,7 @@ export class NoriClient extends BaseClient implements AsyncDisposable {
     options: { readonly signal?: AbortSignal | undefined } = NO_OPTIONS,
     extra?: never,
   ): AsyncIterableIterator<ClusterView> {
+    this.#scope.guard.check();
     return new ClusterWatch(this.#dispatcher, checkSignal(checkCall(options, WATCH_CLUSTER, extra).signal));
   }
 
@@ -247,8 +248,7 @@ export class NoriClient extends BaseClient implements AsyncDisposable {
     try {
       const row = makeRow();
       if (row.keepTtl) return this.#transactions.write([row], options, traceparent).then(([result]) => result);
-      const sent = this.#submit(new Operation(row), this.#shardOf(row.key), options, traceparent);
-      return this.#scope.ownWrites.record(sent, row);
+      return this.#submit(new Operation(row), this.#shardOf(row.key), options, traceparent);
     } catch (error) {
       return Promise.reject(asNoriError(error));
     }

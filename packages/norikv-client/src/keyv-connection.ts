@@ -55,7 +55,8 @@ export class KeyvConnection {
     this.#pending++;
     this.#watch(client);
     try {
-      return await call(client, signal);
+      // A cache is no part of a transaction, also if it shares that transaction's client.
+      return await client.outside(() => call(client, signal));
     } catch (error) {
       throw signal.aborted && (error as NoriError).code === 'CANCELLED' ? signal.reason : error;
     } finally {

@@ -17,13 +17,13 @@ import { checkFlag, checkSignal, checkTimeout, toConsistency, toMaxStaleness, to
 import type { ClientScope } from './client-scope.js';
 import { checkDeletePrefix, checkDeleteRange, deleteKeys } from './delete-prefix.js';
 import { invalidArgument } from './errors.js';
+import type { FunctionGuard } from './function-guard.js';
 import { getAtOneInstant } from './get-many.js';
 import { InstantPages } from './instant-pages.js';
 import { type LiveMap, type LiveMapOptions, WatchedMap } from './live-map.js';
 import { LockAcquisition } from './lock.js';
 import type { LockSession } from './lock-session.js';
 import type { Lock, LockOptions } from './lock-types.js';
-import type { ReadRecorder, Reruns } from './own-writes.js';
 import { checkBounds, checkPrefix } from './range-checks.js';
 import { type AnyScan, type AnyScanOptions, RangeReader } from './range-reader.js';
 import type { RecipeClient } from './recipe-client.js';
@@ -129,17 +129,19 @@ interface ClientBackend {
  */
 export abstract class BaseClient {
   readonly #backend: ClientBackend;
+  readonly #guard: FunctionGuard;
   readonly #recipes: RecipeClient;
   readonly #transactions: Transactions;
   readonly #ranges: RangeReader;
 
   protected constructor(backend: ClientBackend) {
     this.#backend = backend;
+    this.#guard = backend.scope.guard;
     this.#transactions = backend.transactions;
     this.#ranges = new RangeReader(backend.rows, CLIENT_READS, (range, options) => this.#scanSource(range, options));
     this.#recipes = {
       scope: backend.scope,
-      delete: (...args) => this.delete(...args),
+      delete: (...args) => this.outside(() => this.delete(...args)),
       locks: backend.locks,
       watch: backend.watch,
     };
@@ -176,21 +178,7 @@ export abstract class BaseClient {
   }
 
   #get(key: Bytes, options: AnyFormat<GetOptions>, extra: unknown): Promise<GetResult | undefined> {
-    const record = this.#backend.scope.ownWrites.readRecorder();
-    return record ? this.#getRecorded(key, options, extra, record) : this.#backend.get(key, options, extra);
-  }
-
-  async #getRecorded(
-    given: Bytes,
-    options: AnyFormat<GetOptions>,
-    extra: unknown,
-    record: ReadRecorder,
-  ): Promise<GetResult | undefined> {
-    const key = this.#backend.rows.toKey(given);
-    const isStale = toConsistency(options?.consistency) === STALE;
-    const found = await this.#backend.get(key, options, extra);
-    if (!isStale) record(key, found?.version);
-    return found;
+    return this.#guard.rejection() ?? this.#backend.get(key, options, extra);
   }
 
   async #getAs(key: Bytes, options: AnyFormat<GetOptions>, extra: unknown): Promise<unknown> {
@@ -216,6 +204,7 @@ export abstract class BaseClient {
     options: AnyFormat<GetManyOptions> = NO_OPTIONS,
     extra?: never,
   ): Promise<unknown> {
+    this.#guard.check();
     if (!Array.isArray(keys)) throw invalidArgument('getMany takes an array of keys');
     const { snapshot, consistency, maxStalenessMs, as, timeoutMs, signal } = checkCall(options, GET_MANY, extra);
     const format = toFormat(as);
@@ -226,12 +215,10 @@ export abstract class BaseClient {
     // Refuses a bound on a read that is not stale.
     toMaxStaleness(each);
     const copies = Array.from(keys, (key: Bytes) => this.#backend.rows.toKey(key));
-    const record = this.#backend.scope.ownWrites.readRecorder();
     const entries = await getAtOneInstant(this.#viewHost(), copies, each as CurrentReadOptions);
-    return entries.map((entry, at) => {
-      record?.(copies[at]!, entry?.version);
-      return entry && format ? { ...entry, value: decodeValue(copies[at]!, entry.value, format) } : entry;
-    });
+    return entries.map((entry, at) =>
+      entry && format ? { ...entry, value: decodeValue(copies[at]!, entry.value, format) } : entry,
+    );
   }
 
   /**
@@ -264,7 +251,7 @@ export abstract class BaseClient {
   /**
    * Replaces a value with the result of `updater`, atomically, and resolves to the stored entry. `updater` receives
    * undefined for an absent key, and runs again if another write came first. If it throws, nothing is written. The key
-   * keeps its TTL, unless `ttlMs` is given.
+   * keeps its TTL, unless `ttlMs` is given. `updater` cannot call this client, except through {@link outside}.
    *
    * @throws NoriError `DEADLINE_EXCEEDED` if the update was not applied in time, `OUTCOME_UNKNOWN` as for {@link put}
    */
@@ -283,12 +270,8 @@ export abstract class BaseClient {
     options: UpdateOptions = NO_OPTIONS,
     extra?: never,
   ): Promise<GetResult | undefined> {
-    const host = this.#backend.updateHost();
-    const { scope } = this.#backend;
-    const checked = checkCall(options, UPDATE, extra);
-    return scope.ownWrites.during(checked.maxAttempts, (reruns) =>
-      runUpdate(scope, host, reruns, key, updater, checked),
-    );
+    this.#guard.check();
+    return runUpdate(this.#backend.scope, this.#backend.updateHost(), key, updater, checkCall(options, UPDATE, extra));
   }
 
   /** Like {@link update}, for a value that is stored as JSON. `updater` receives and returns the parsed value. */
@@ -324,13 +307,10 @@ export abstract class BaseClient {
   /**
    * Runs `work` as one strictly serializable transaction, and resolves to its result. `work` runs again if something
    * that it has read changes before the commit, so it should have no other effects. If it throws, nothing is written.
-   * Read through `tx`: a read through the client is protected only if `work` then puts or deletes that key, and not in
-   * a browser.
+   * `work` must use `tx`: a call of this client fails with `INVALID_ARGUMENT`, except through {@link outside}.
    *
    * @throws NoriError `DEADLINE_EXCEEDED` if it did not commit in time, `VERSION_MISMATCH` or `ALREADY_EXISTS` if a
-   *   `tx.check` fails, `CONFLICT` after `maxAttempts` runs, `INVALID_ARGUMENT` at the second conflict with a write
-   *   that `work` has made through this client, or if a read through the client has missed a write of `tx`,
-   *   `OUTCOME_UNKNOWN` as for {@link put}
+   *   `tx.check` fails, `CONFLICT` after `maxAttempts` runs, `OUTCOME_UNKNOWN` as for {@link put}
    */
   transact<Result>(work: Work<Result>, options?: TransactOptions, extra?: never): Promise<Result>;
   /** With `withVersions: true`, resolves to the result and the versions that the commit wrote. */
@@ -341,12 +321,22 @@ export abstract class BaseClient {
     options: TransactOptions | VersionedTransactOptions = NO_OPTIONS,
     extra?: never,
   ): Promise<unknown> {
+    this.#guard.check();
     const checked = checkCall(options, TRANSACT, extra);
     const host = this.#viewHost(toTxnConsistency(checked.consistency));
     const withVersions = checkFlag('withVersions', checked.withVersions);
-    const call = (reruns: Reruns): Promise<Committed<Result>> => runTransact(host, reruns, work, checked);
-    const committed = await host.scope.ownWrites.during(checked.maxAttempts, call);
+    const committed = await runTransact(host, work, checked);
     return withVersions ? committed : committed.result;
+  }
+
+  /**
+   * Calls `work` and returns its result. Inside the function of `transact` or `update`, this lets `work` call the
+   * client. Those calls are no part of the transaction: the commit does not check their reads, and their writes are
+   * applied at once, again in each run, and despite a rollback.
+   */
+  outside<Result>(work: () => Result, extra?: never): Result {
+    if (typeof work === 'function' && extra === undefined) return this.#guard.outside(work);
+    throw invalidArgument('outside takes one function: db.outside(() => db.get(key))');
   }
 
   /**
@@ -356,6 +346,7 @@ export abstract class BaseClient {
    * @throws NoriError `RESOURCE_EXHAUSTED` if too many are open
    */
   async snapshot(options: SnapshotOptions = NO_OPTIONS, extra?: never): Promise<Snapshot> {
+    this.#guard.check();
     const host = this.#viewHost();
     checkPrefix(checkCall(options, SNAPSHOT, extra).prefix);
     const view = await SnapshotView.open(host, options);
@@ -392,7 +383,7 @@ export abstract class BaseClient {
     options: CurrentReadOptions = NO_OPTIONS,
     extra?: never,
   ): Promise<TxnResult<Writes>> {
-    return this.#transactions.txn(txn, options, extra) as Promise<TxnResult<Writes>>;
+    return this.#guard.rejection() ?? (this.#transactions.txn(txn, options, extra) as Promise<TxnResult<Writes>>);
   }
 
   /**
@@ -422,7 +413,7 @@ export abstract class BaseClient {
     options: IncrementOptions | ExpiryIncrementOptions = NO_OPTIONS,
     extra?: never,
   ): Promise<unknown> {
-    return this.#transactions.increment(key, options, extra);
+    return this.#guard.rejection() ?? this.#transactions.increment(key, options, extra);
   }
 
   /**
@@ -431,7 +422,7 @@ export abstract class BaseClient {
    * @throws NoriError `VERSION_MISMATCH` or `OUTCOME_UNKNOWN`, as for {@link put}
    */
   touch(key: Bytes, options: TouchOptions, extra?: never): Promise<boolean> {
-    return this.#transactions.touch(key, options, extra);
+    return this.#guard.rejection() ?? this.#transactions.touch(key, options, extra);
   }
 
   /**
@@ -456,6 +447,7 @@ export abstract class BaseClient {
   scan(options: As<KeyScanOptions>, extra?: never): AsyncGenerator<ScanKey<string>, void, undefined>;
   scan(options?: ScanOptions, extra?: never): AsyncGenerator<ScanEntry, void, undefined>;
   scan(options: AnyScanOptions = NO_OPTIONS, extra?: never): AnyScan {
+    this.#guard.check();
     return this.#ranges.scan(options, extra);
   }
 
@@ -480,12 +472,12 @@ export abstract class BaseClient {
   page(options: Paged<As<KeyScanOptions>>, extra?: never): Promise<Page<ScanKey<string>>>;
   page(options?: Paged, extra?: never): Promise<Page>;
   page(options: Paged<AnyScanOptions> = NO_OPTIONS, extra?: never): Promise<unknown> {
-    return this.#ranges.page(options, extra);
+    return this.#guard.rejection() ?? this.#ranges.page(options, extra);
   }
 
   /** Counts the keys that a scan with these options would yield, without transferring them or reading their values. */
   count(options: CountOptions = NO_OPTIONS, extra?: never): Promise<number> {
-    return this.#ranges.count(options, extra);
+    return this.#guard.rejection() ?? this.#ranges.count(options, extra);
   }
 
   /**
@@ -496,6 +488,7 @@ export abstract class BaseClient {
    *   is the number of keys that were deleted, and another call deletes the rest
    */
   async deletePrefix(prefix: Bytes, options: DeletePrefixOptions = NO_OPTIONS, extra?: never): Promise<number> {
+    this.#guard.check();
     const { rows } = this.#backend;
     const { all } = checkCall(options, DELETE_PREFIX, extra);
     const bytes = rows.toBytes('prefix', prefix);
@@ -508,6 +501,7 @@ export abstract class BaseClient {
    * and refuses one that is undefined or empty.
    */
   async deleteRange(options: DeleteRangeOptions, extra?: never): Promise<number> {
+    this.#guard.check();
     checkDeleteRange(checkCall(options ?? {}, DELETE_RANGE, extra));
     const range = scanRange(options, this.#backend.rows.toBytes);
     checkBounds(range, options);
@@ -533,18 +527,9 @@ export abstract class BaseClient {
 
   #scanSource(range: ScanRange, { timeoutMs, snapshot }: CountOptions): ScanSource {
     if (timeoutMs !== undefined) checkTimeout(timeoutMs);
-    const source = showsOneInstant(snapshot, range.consistency)
+    return showsOneInstant(snapshot, range.consistency)
       ? new InstantPages(this.#viewHost(), range, timeoutMs)
       : this.#backend.scanSource(range, timeoutMs);
-    const record = this.#backend.scope.ownWrites.readRecorder();
-    if (!record || range.keysOnly || range.countOnly || range.consistency === STALE) return source;
-    const fetchPage = source.page.bind(source);
-    source.page = async (...args) => {
-      const page = await fetchPage(...args);
-      for (const { key, version } of page.entries) record(key, version);
-      return page;
-    };
-    return source;
   }
 
   /**
@@ -574,6 +559,7 @@ export abstract class BaseClient {
    */
   watch(options?: WatchOptions, extra?: never): Watch;
   watch(options: AnyFormat<WatchOptions> = NO_OPTIONS, extra?: never): Watch<ChangeOrExpiry<unknown, Bytes>> {
+    this.#guard.check();
     return this.#recipes.watch(checkCall(options as WatchOptions, WATCH, extra), {});
   }
 
@@ -591,6 +577,7 @@ export abstract class BaseClient {
   ): Promise<LiveMap<Decoded<F, T>>>;
   liveMap(options?: LiveMapOptions, extra?: never): Promise<LiveMap>;
   async liveMap(options: AnyFormat<LiveMapOptions> = NO_OPTIONS, extra?: never): Promise<LiveMap<unknown>> {
+    this.#guard.check();
     return WatchedMap.open(this.#recipes, checkCall(options, LIVE_MAP, extra));
   }
 
@@ -601,12 +588,14 @@ export abstract class BaseClient {
    * @throws NoriError `DEADLINE_EXCEEDED` or `CANCELLED` if `timeoutMs` or `signal` ends the wait
    */
   async lock(key: Bytes, options: LockOptions = NO_OPTIONS, extra?: never): Promise<Lock> {
+    this.#guard.check();
     const acquisition = new LockAcquisition(this.#recipes, key, checkCall(options, LOCK, extra));
     return this.#recipes.locks.track(acquisition.lock(options)).catch(namingKeys([key]));
   }
 
   /** Like {@link lock}, but resolves to undefined if the lock is held or has waiters. */
   async tryLock(key: Bytes, options: LockOptions = NO_OPTIONS, extra?: never): Promise<Lock | undefined> {
+    this.#guard.check();
     const acquisition = new LockAcquisition(this.#recipes, key, checkCall(options, LOCK, extra));
     return acquisition.tryLock(options).catch(namingKeys([key]));
   }

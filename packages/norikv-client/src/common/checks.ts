@@ -14,6 +14,12 @@ export const checkInteger = (name: string, value: unknown, min: number, max: num
 
 export const checkTimeout = (timeoutMs: number): number => checkInteger('timeoutMs', timeoutMs, 1, TIMEOUT_MAX_MS);
 
+/** Returns how often the function of a transaction or an update may run. */
+export const toMaxAttempts = (maxAttempts: number = Number.POSITIVE_INFINITY): number =>
+  maxAttempts === Number.POSITIVE_INFINITY
+    ? maxAttempts
+    : checkInteger('maxAttempts', maxAttempts, 1, LIMITS.integerMax);
+
 /** Returns an optional boolean, or false. */
 export const checkFlag = (name: string, flag: boolean | undefined): boolean => {
   if (flag === undefined || typeof flag === 'boolean') return flag === true;

@@ -1,6 +1,6 @@
 import { AbortRegistry } from './abort-registry.js';
 import { NoriError } from './errors.js';
-import { OwnWrites } from './own-writes.js';
+import { FunctionGuard } from './function-guard.js';
 
 /** The clocks, timers and randomness of a runtime. */
 export interface Clock {
@@ -27,7 +27,7 @@ export class ClientScope {
   readonly timeoutMs: number;
   /** Reports a problem that fails no call. */
   readonly warn: (message: string) => void;
-  readonly ownWrites = new OwnWrites();
+  readonly guard = new FunctionGuard();
   /** The key or range on which a `transact` call has last conflicted. */
   latestConflict: { readonly contended: Uint8Array | undefined; readonly atMs: number } | undefined;
   readonly #members = new Set<Stop>();

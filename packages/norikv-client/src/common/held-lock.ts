@@ -158,6 +158,7 @@ export class HeldLock {
     this.#stopTimer?.();
     this.#stopRetryTimer?.();
     this.#leave();
-    this.#ended.abort(reason);
+    // The listeners are no part of a transaction's function that has released the lock or read its signal.
+    this.#scope.guard.outside(() => this.#ended.abort(reason));
   }
 }

@@ -2,7 +2,6 @@
 import type { TxnCheckFields, TxnWriteFields } from 'norikv-protocol';
 import { invalidArgument, NoriError } from './errors.js';
 import { binaryText } from './key-order.js';
-import type { Version } from './types.js';
 import { keyDetail, keyText, toText } from './values.js';
 
 type Increment = Extract<TxnWriteFields, { kind: 'increment' }>;
@@ -60,45 +59,20 @@ export const incremented = (
   return new NoriError('OUT_OF_RANGE', `The increment of key ${keyText(key)} would leave its bounds`, keyDetail(key));
 };
 
-export const checkOf = (key: Uint8Array, version: Version | undefined): TxnCheckFields =>
-  version ? { kind: 'version', key, version } : { kind: 'absent', key };
-
 /**
  * A commit has one write per key, and the nodes judge its checks by the state before all writes. A function that is
  * composed of helpers expects each step to follow the earlier ones. So the buffer merges the writes of a key, and
  * itself judges the checks and increments that depend on them.
  */
 export class TransactBuffer {
-  /** By {@link binaryText} of the key, like all maps here. The others are made when needed, as most runs use none. */
+  /** By {@link binaryText} of the key, like the other map here. */
   readonly writes = new Map<string, TxnWriteFields>();
   /** The function's conditions on the stored state. */
   readonly checks: TxnCheckFields[] = [];
-  /** For each key that the function has read through the client, and then put or deleted through `tx`. */
-  clientChecks: Map<string, TxnCheckFields> | undefined;
-  /** The first check or increment that has failed against the function's own writes, or the first lost update. */
+  /** The first check or increment that has failed against the function's own writes. */
   rejection: NoriError | undefined;
   /** For each checked key: whether it was put, deleted or incremented after its latest check. */
   #isWrittenSinceCheck: Map<string, boolean> | undefined;
-  /** The first read of each key through the client, since the function's latest write of it there. */
-  #clientReads: Map<string, TxnCheckFields> | undefined;
-  #clientWrittenAt: Map<string, number> | undefined;
-  /** The keys whose buffered write a read through the client has not seen. */
-  #missed: Set<string> | undefined;
-
-  onClientRead(key: Uint8Array, version: Version | undefined, startedAt: number): void {
-    const id = binaryText(key);
-    if ((this.writes.get(id)?.kind ?? 'touch') !== 'touch') (this.#missed ??= new Set()).add(id);
-    if (!this.#clientReads?.has(id) && (this.#clientWrittenAt?.get(id) ?? 0) <= startedAt) {
-      (this.#clientReads ??= new Map()).set(id, checkOf(key, version));
-    }
-  }
-
-  /** The check of an earlier read would fail in every run, and each would apply this write again. */
-  onClientWrite(id: string, endedAt: number): void {
-    (this.#clientWrittenAt ??= new Map()).set(id, endedAt);
-    this.#clientReads?.delete(id);
-    this.clientChecks?.delete(id);
-  }
 
   check(check: TxnCheckFields): void {
     const id = binaryText(check.key);
@@ -131,15 +105,6 @@ export class TransactBuffer {
     // A touch fails if the key is absent, which the write that replaces it would not.
     if (earlier?.kind === 'touch') this.#require({ kind: 'present', key });
     if (this.#isWrittenSinceCheck?.has(id)) this.#isWrittenSinceCheck.set(id, true);
-    if (kind === 'increment') return;
-    const read = this.#clientReads?.get(id);
-    if (read !== undefined) (this.clientChecks ??= new Map()).set(id, read);
-    if (this.#missed?.has(id)) {
-      this.rejection ??= invalidArgument(
-        `Read key ${keyText(key)} through tx. The function read it through the client between two writes through tx, ` +
-          'which would lose the first write',
-      );
-    }
   }
 
   /** The call reports the first condition that fails. */

@@ -8,15 +8,13 @@ import {
 } from 'norikv-protocol';
 import { invalidArgument, NoriError } from './errors.js';
 import type { IncrementResult } from './increment-result.js';
-import { binaryText, coverTest, rangeTest } from './key-order.js';
-import type { ReadRecorder, ReadTest, Reruns } from './own-writes.js';
+import { binaryText } from './key-order.js';
 import type { ScanRange, ScanSource } from './scan-pages.js';
-import { checkOf, incremented, TransactBuffer } from './transact-buffer.js';
+import { incremented, TransactBuffer } from './transact-buffer.js';
 import { type CoveredPage, overlaidPages } from './transact-overlay.js';
 import { outOfRange } from './transactions.js';
 import type { OperationOptions, Version } from './types.js';
 import { keyDetail, keyText } from './values.js';
-import { formatVersion } from './version.js';
 import { EMPTY_TXN, ignore, openedView, readInParts, type ViewHost } from './view-reader.js';
 
 type Read = TxnReadFields | undefined;
@@ -37,9 +35,6 @@ const ALL_KEYS = new Uint8Array(0);
 
 /** The bytes that name a range's contention queue on the nodes. */
 const hintOf = ({ prefix, start }: ScanRange): Uint8Array => (prefix.length > 0 ? prefix : (start ?? ALL_KEYS));
-
-const versionIn = (check: TxnCheckFields | undefined): string | undefined =>
-  check && (check.kind === 'version' ? formatVersion(check.version) : '');
 
 const onlyKeyOf = ({ start, end }: ScanRange): Uint8Array | undefined =>
   start?.length && end && binaryText(start) === binaryText(end) ? start : undefined;
@@ -97,7 +92,7 @@ class WatchedRead<Result> extends Promise<Result> {
  *   it has never used.
  */
 export class TransactRun {
-  readonly buffer: TransactBuffer;
+  readonly buffer = new TransactBuffer();
   /** One promise for each read whose result the function has not received yet. They never reject. */
   readonly pending = new Set<Promise<unknown>>();
   /** Why the run cannot commit. After `CONFLICT`, another run may. */
@@ -111,24 +106,20 @@ export class TransactRun {
   results: readonly { readonly version: Version }[] = [];
   readonly #host: ViewHost;
   readonly #limits: () => OperationOptions;
-  readonly #reruns: Reruns;
   readonly #queueHints: QueueHints;
   readonly #refused: { readonly error: NoriError; readonly usage: WatchedRead<unknown>['usage'] }[] = [];
   readonly #usages: WatchedRead<unknown>['usage'][] = [];
   readonly #reads = new Map<string, Promise<Read>>();
   readonly #readChecks = new Map<string, TxnCheckFields>();
   readonly #ranges: { readonly covered: KeyRangeFields; readonly range: ScanRange }[] = [];
-  #isInFailedRead: ((id: string) => boolean) | undefined;
   #batch: Batch | undefined;
   #opening: Promise<unknown> | undefined;
   #view: Uint8Array | undefined;
 
   /** @param limits returns the time left and the signal for a request */
-  constructor(host: ViewHost, limits: () => OperationOptions, reruns: Reruns, queueHints: QueueHints) {
-    this.buffer = reruns.current = new TransactBuffer();
+  constructor(host: ViewHost, limits: () => OperationOptions, queueHints: QueueHints) {
     this.#host = host;
     this.#limits = limits;
-    this.#reruns = reruns;
     this.#queueHints = queueHints;
   }
 
@@ -174,7 +165,7 @@ export class TransactRun {
     if (refusal !== undefined || this.buffer.writes.size === 0 || this.#usages.every(({ isUsed }) => isUsed))
       return refusal;
     // As in `if (tx.get(key))`, which is always true.
-    return invalidArgument(`A read of tx was never awaited, so ${this.#reruns.outcome}. Add await`);
+    return invalidArgument('A read of tx was never awaited, so nothing was written. Add await');
   }
 
   /** Returns copies, because the function may modify them. */
@@ -203,12 +194,6 @@ export class TransactRun {
     return overlaidPages(range, this.buffer.writes, this.#host.scope.clock.wallNow(), (...args) => this.#page(...args));
   }
 
-  /** Whether a write of this key since the first read makes the run conflict. A touch keeps the version. */
-  readonly hasRead: ReadTest = (id, kind) =>
-    (kind !== 'touch' && this.#reads.has(id)) ||
-    this.#isInFailedRead?.(id) === true ||
-    this.#ranges.some(({ covered }) => coverTest(covered)(id));
-
   async #page(range: ScanRange, token: Uint8Array, limit: number): Promise<CoveredPage> {
     try {
       // Gets of the same tick open the view without a request of its own.
@@ -221,7 +206,7 @@ export class TransactRun {
       this.#ranges.push({ covered: page.covered, range });
       return page as CoveredPage;
     } catch (error) {
-      throw this.#fail(error as NoriError, hintOf(range), rangeText(range), rangeTest(range));
+      throw this.#fail(error as NoriError, hintOf(range), rangeText(range));
     }
   }
 
@@ -232,68 +217,42 @@ export class TransactRun {
     return key ? this.#send([key]) : this.#send([], hint.length > 0 ? hint : undefined);
   }
 
-  /** For a nested `transact`: tells the outer call which keys this run has read and not written. */
-  reportReads(record: ReadRecorder): void {
-    for (const [id, check] of this.#readChecks) {
-      if (!this.buffer.writes.has(id)) record(check.key, check.kind === 'version' ? check.version : undefined);
-    }
-  }
-
   /** Resolves to undefined if the run has taken effect, and otherwise to the error. */
   async commit(): Promise<NoriError | undefined> {
-    const { checks, writes, clientChecks, rejection } = this.buffer;
-    // The function's own write through the client may overtake the commit, and must not fail the check of a read.
-    for (const { key, kind, isPending } of this.#reruns.writes)
-      if (isPending && kind !== 'touch') clientChecks?.delete(binaryText(key));
-    const added: TxnCheckFields[] = [];
-    for (const [id, check] of clientChecks ?? [])
-      if (versionIn(this.#readChecks.get(id)) !== versionIn(check)) added.push(check);
-    const checkCount = this.#readChecks.size + added.length + checks.length;
+    const { checks, writes, rejection } = this.buffer;
+    const checkCount = this.#readChecks.size + checks.length;
     if (checkCount + this.#ranges.length + writes.size > LIMITS.txnOperationsMax) {
       throw invalidArgument(
         `The transaction has ${checkCount} keys read or checked, ${this.#ranges.length} pages scanned and ` +
-          `${writes.size} writes; the limit is ${LIMITS.txnOperationsMax} in all, so ${this.#reruns.outcome}`,
+          `${writes.size} writes; the limit is ${LIMITS.txnOperationsMax} in all, so nothing was written`,
       );
     }
-    if (rejection === undefined) return await this.#submit(added, [...writes.values()]);
-    const error = checkCount > 0 ? await this.#submit(added, []) : undefined;
-    return (
-      error ?? new NoriError(rejection.code, `${rejection.message}, so ${this.#reruns.outcome}`, rejection.details)
-    );
+    if (rejection === undefined) return await this.#submit([...writes.values()]);
+    const error = checkCount > 0 ? await this.#submit([]) : undefined;
+    return error ?? new NoriError(rejection.code, `${rejection.message}, so nothing was written`, rejection.details);
   }
 
-  /** @param added the checks for what the function has read through the client */
-  #submit(added: readonly TxnCheckFields[], writes: TxnFields['writes']): Promise<NoriError | undefined> {
+  async #submit(writes: TxnFields['writes']): Promise<NoriError | undefined> {
     // The function's own checks are last: one that stems from an outdated read must cause a rerun, not an error.
-    const checks = [...this.#readChecks.values(), ...added, ...this.buffer.checks];
-    const unchanged = this.#ranges.map(({ covered }) => covered);
-    return this.#request(
-      { checks, reads: [], writes, unchanged, view: this.#view },
-      this.#readChecks.size + added.length,
-    );
-  }
-
-  async #request(fields: TxnFields, readCount: number): Promise<NoriError | undefined> {
+    const checks = [...this.#readChecks.values(), ...this.buffer.checks];
+    const fields = {
+      checks,
+      reads: [],
+      writes,
+      unchanged: this.#ranges.map(({ covered }) => covered),
+      view: this.#view,
+    };
     try {
       const response = await this.#host.send(fields, this.#limits());
-      if (!response.ok) return this.#explain(response, fields, readCount);
+      if (!response.ok) return this.#explain(response, fields);
       this.results = response.writes;
       return undefined;
     } catch (error) {
-      const { code, message, details } = error as NoriError;
-      const { caveat } = this.#reruns;
-      // A node's "Nothing was written" is only about the commit.
-      if (caveat === '' || code === 'CONFLICT') return error as NoriError;
-      return new NoriError(code, message.replace(/\.$/, '') + caveat, details, { cause: error });
+      return error as NoriError;
     }
   }
 
-  /** @param readCount how many of the checks stem from reads */
-  #explain(
-    { reason, index, current, expiresAtMs }: Rejection,
-    { checks, writes }: TxnFields,
-    readCount: number,
-  ): NoriError {
+  #explain({ reason, index, current, expiresAtMs }: Rejection, { checks, writes }: TxnFields): NoriError {
     if (reason === 'changed') {
       const why = `The range or a leader has changed, or the run exceeded its limit of ${LIMITS.txnViewMsMax / 1000} s`;
       const { range } = this.#ranges[index]!;
@@ -302,18 +261,18 @@ export class TransactRun {
     }
     const { key, kind } = (reason === 'check' ? checks : writes)[index]!;
     const subject = keysText([key]);
-    const isOutdated = reason === 'check' && index < readCount;
+    const isOutdated = reason === 'check' && index < checks.length - this.buffer.checks.length;
     if (isOutdated) {
       this.contended = key;
       return new NoriError('CONFLICT', `Conflict on ${subject}`);
     }
     if (reason === 'bounds') {
-      const message = `The increment of ${subject} would leave its bounds, so ${this.#reruns.outcome}`;
+      const message = `The increment of ${subject} would leave its bounds, so nothing was written`;
       return outOfRange(message, key, current, expiresAtMs, this.#host.scope.clock);
     }
     const what = reason === 'check' ? `The check of ${subject} does not hold` : `The touched ${subject} does not exist`;
     const code = kind === 'absent' ? 'ALREADY_EXISTS' : 'VERSION_MISMATCH';
-    return new NoriError(code, `${what}, so ${this.#reruns.outcome}`, {
+    return new NoriError(code, `${what}, so nothing was written`, {
       ...keyDetail(key),
       ...(current && { current }),
     });
@@ -326,7 +285,7 @@ export class TransactRun {
     }
     const at = this.#batch.keys.push(key) - 1;
     const read = (await this.#batch.found)[at];
-    this.#readChecks.set(id, checkOf(key, read?.version));
+    this.#readChecks.set(id, read ? { kind: 'version', key, version: read.version } : { kind: 'absent', key });
     return read;
   }
 
@@ -340,15 +299,13 @@ export class TransactRun {
       this.#opening ??= found;
       return await found;
     } catch (error) {
-      const contains = (id: string): boolean => keys.some((key) => binaryText(key) === id);
-      throw this.#fail(error as NoriError, keys[0]!, keysText(keys), contains);
+      throw this.#fail(error as NoriError, keys[0]!, keysText(keys));
     }
   }
 
   async #send(reads: readonly Uint8Array[], scanPrefix?: Uint8Array): Promise<TxnResultFields> {
     if (this.failure !== undefined) throw this.failure;
     const view = this.#view;
-    if (view === undefined) this.#reruns.onFirstRead();
     const fields: TxnFields = view
       ? { ...EMPTY_TXN, reads, view }
       : { ...EMPTY_TXN, reads, openView: 'transaction', scanPrefix, ...this.#queueHints };
@@ -357,10 +314,9 @@ export class TransactRun {
     return response;
   }
 
-  #fail(error: NoriError, hint: Uint8Array, subject: string, contains: (id: string) => boolean): NoriError {
+  #fail(error: NoriError, hint: Uint8Array, subject: string): NoriError {
     const { code, message, details } = error;
     this.contended ??= hint;
-    this.#isInFailedRead ??= contains;
     this.failure ??= code === 'CONFLICT' ? new NoriError(code, `Conflict on ${subject}: ${message}`, details) : error;
     return this.failure;
   }

@@ -1,13 +1,12 @@
 // The loop behind `transact`. clients/views.md has its rules.
-import { checkSignal, checkTimeout } from './checks.js';
+import { checkSignal, checkTimeout, toMaxAttempts } from './checks.js';
 import { invalidArgument, NoriError } from './errors.js';
 import { binaryText } from './key-order.js';
-import type { Reruns } from './own-writes.js';
 import { TransactHandle } from './transact-handle.js';
 import { TransactRun } from './transact-run.js';
 import type { Bytes, OperationOptions, Version } from './types.js';
 import { ignore, type ViewHost } from './view-reader.js';
-import type { Committed, Transaction } from './view-types.js';
+import type { Committed, Transaction, TransactOptions } from './view-types.js';
 import { Wait } from './wait.js';
 
 /** The nodes queue conflicting runs, so a long backoff would only starve the calls that have waited longest. */
@@ -17,8 +16,6 @@ const BACKOFF_MAX_MS = 20;
 const READ_GRACE_MS = 50;
 /** For so long after a conflict, the client's new calls mention it, so that a node may queue their first runs too. */
 const CONFLICT_NAMED_MS = 2_000;
-
-const REMEDY = 'Write through tx, and pass tx to helpers instead of nesting transact';
 
 /** The promises of a returned array, as from `keys.map(async …)`. @throws NoriError for work that has not begun */
 const unfinishedIn = (result: unknown): unknown[] => {
@@ -42,12 +39,16 @@ const unfinishedIn = (result: unknown): unknown[] => {
  */
 export const runTransact = async <Result>(
   host: ViewHost,
-  reruns: Reruns,
   work: (tx: Transaction) => Result | PromiseLike<Result>,
-  { timeoutMs = host.scope.timeoutMs, signal }: OperationOptions,
+  {
+    maxAttempts,
+    timeoutMs = host.scope.timeoutMs,
+    signal,
+  }: Pick<TransactOptions, 'maxAttempts' | 'timeoutMs' | 'signal'>,
 ): Promise<Committed<Result>> => {
   if (typeof work !== 'function') throw invalidArgument('transact takes a function: transact(async (tx) => { … })');
-  const { clock } = host.scope;
+  const { clock, guard } = host.scope;
+  const attemptsMax = toMaxAttempts(maxAttempts);
   const deadlineMs = clock.now() + checkTimeout(timeoutMs);
   const wait = new Wait(clock);
   let run: TransactRun;
@@ -55,7 +56,7 @@ export const runTransact = async <Result>(
   const latest = host.scope.latestConflict;
   let contended = latest && clock.now() - latest.atMs < CONFLICT_NAMED_MS ? latest.contended : undefined;
   let commitMs = 0;
-  const recordRead = host.scope.ownWrites.readRecorder();
+  let conflicts = 0;
   /** The last error of {@link timedOut}, which a read may have thrown. */
   let timeout: NoriError | undefined;
 
@@ -63,11 +64,9 @@ export const runTransact = async <Result>(
     const failure = run.failure?.code === 'CONFLICT' ? undefined : run.failure;
     if (failure !== undefined && failure === timeout) return failure;
     const state = run.pending.size > 0 ? 'A read got no response' : 'Its function did not return in time';
-    const causes = [conflict && `${conflict.message} (conflicts: ${reruns.conflicts})`, failure?.message];
+    const causes = [conflict && `${conflict.message} (conflicts: ${conflicts})`, failure?.message];
     const why = causes.filter(Boolean).join('. ') || state;
-    const { caveat } = reruns;
-    const effect = caveat ? '' : ', and wrote nothing';
-    const message = `The transaction did not commit within ${timeoutMs} ms${effect}. ${why}${caveat}`;
+    const message = `The transaction did not commit within ${timeoutMs} ms, and wrote nothing. ${why}`;
     const cause = conflict ?? failure;
     timeout = new NoriError('DEADLINE_EXCEEDED', message, failure?.details, cause && { cause });
     return timeout;
@@ -79,7 +78,7 @@ export const runTransact = async <Result>(
   };
   const call = async (current: TransactRun): Promise<Result> => {
     try {
-      return await reruns.run(() => work(new TransactHandle(host, current) as unknown as Transaction));
+      return await guard.run('transact', () => work(new TransactHandle(host, current) as unknown as Transaction));
     } finally {
       current.hasEnded = true;
     }
@@ -106,7 +105,6 @@ export const runTransact = async <Result>(
       commitMs = Math.max(commitMs, clock.now() - sentMs);
     }
     if (run.failure !== undefined) throw run.failure;
-    if (recordRead !== undefined) run.reportReads(recordRead);
     return run.incrementResult ? run.incrementResult.removeFrom(result) : result;
   };
 
@@ -119,7 +117,7 @@ export const runTransact = async <Result>(
   const limits = (): OperationOptions => ({ timeoutMs: timeLeft(), signal });
   try {
     for (;;) {
-      run = new TransactRun(host, limits, reruns, { run: reruns.conflicts + 1, contended });
+      run = new TransactRun(host, limits, { run: conflicts + 1, contended });
       try {
         const result = await attempt();
         let versions: Map<string, Version> | undefined;
@@ -138,8 +136,11 @@ export const runTransact = async <Result>(
       conflict = run.failure!;
       contended = run.contended?.length ? run.contended : undefined;
       host.scope.latestConflict = { contended, atMs: clock.now() };
-      reruns.onConflict(conflict.message, run.hasRead, 'transaction', REMEDY);
-      const doublings = reruns.conflicts - IMMEDIATE_RERUNS;
+      if (++conflicts === attemptsMax) {
+        const message = `The transaction was not applied in ${conflicts} attempts (maxAttempts). ${conflict.message}`;
+        throw new NoriError('CONFLICT', message, conflict.details);
+      }
+      const doublings = conflicts - IMMEDIATE_RERUNS;
       if (doublings > 0) await wait.sleep(Math.min(2 ** doublings, BACKOFF_MAX_MS) * clock.random());
       timeLeft();
     }

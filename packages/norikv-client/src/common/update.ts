@@ -1,10 +1,8 @@
 // The read-modify-write loop behind `update` and `updateJson`.
 import { AbortRegistry } from './abort-registry.js';
-import { checkSignal, checkTimeout, toKeepTtl, toTtl, toTxnConsistency } from './checks.js';
+import { checkSignal, checkTimeout, toKeepTtl, toMaxAttempts, toTtl, toTxnConsistency } from './checks.js';
 import type { ClientScope } from './client-scope.js';
 import { invalidArgument, NoriError } from './errors.js';
-import { binaryText } from './key-order.js';
-import type { ReadTest, Reruns } from './own-writes.js';
 import { backoffMs } from './retry.js';
 import { unpooledRows } from './rows.js';
 import type {
@@ -19,7 +17,7 @@ import type {
   UpdateAction,
   UpdateOptions,
 } from './types.js';
-import { decodeValue, encodeJson, keyText } from './values.js';
+import { decodeValue, encodeJson, keyDetail, keyText } from './values.js';
 
 const BACKOFF_MIN_MS = 4;
 const BACKOFF_MAX_MS = 100;
@@ -46,12 +44,11 @@ export interface UpdateHost {
  * including the time spent in `updater`.
  */
 export const runUpdate = async (
-  { clock, timeoutMs: defaultTimeoutMs }: ClientScope,
+  { clock, guard, timeoutMs: defaultTimeoutMs }: ClientScope,
   host: UpdateHost,
-  reruns: Reruns,
   givenKey: Bytes,
   updater: Updater,
-  { ttlMs, keepTtl, consistency, timeoutMs = defaultTimeoutMs, signal }: UpdateOptions,
+  { ttlMs, keepTtl, maxAttempts, consistency, timeoutMs = defaultTimeoutMs, signal }: UpdateOptions,
 ): Promise<GetResult | undefined> => {
   const { key } = unpooledRows.getRow(givenKey);
   if (typeof updater !== 'function') throw invalidArgument('update takes a function: update(key, (entry) => value)');
@@ -60,14 +57,14 @@ export const runUpdate = async (
   toTxnConsistency(consistency);
   checkSignal(signal);
   const deadlineMs = clock.now() + checkTimeout(timeoutMs);
-  const hasRead: ReadTest = (id, kind) => kind !== 'touch' && id === binaryText(key);
+  const attemptsMax = toMaxAttempts(maxAttempts);
+  let conflicts = 0;
 
   const timedOut = (): NoriError =>
     new NoriError(
       'DEADLINE_EXCEEDED',
-      `The update was not applied within ${timeoutMs} ms; other writes changed the key ${reruns.conflicts} times` +
-        `. Key: ${keyText(key)}` +
-        reruns.caveat,
+      `The update was not applied within ${timeoutMs} ms; other writes changed the key ${conflicts} times` +
+        `. Key: ${keyText(key)}`,
     );
   const timeLeft = (neededMs = 0): number => {
     const leftMs = Math.ceil(deadlineMs - clock.now());
@@ -92,14 +89,13 @@ export const runUpdate = async (
   };
 
   for (;;) {
-    reruns.onFirstRead();
     const entry = await host.get(key, { consistency, timeoutMs: timeLeft(), signal });
     // Copied first, because the function may modify the entry.
     const condition = entry === undefined ? { ifAbsent: true } : { ifVersion: { ...entry.version } };
-    const result = await bounded(reruns.run(() => updater(entry)));
+    const result = await bounded(guard.run('update', () => updater(entry)));
     if (result === undefined) {
       throw invalidArgument(
-        `The update function returned nothing, so ${reruns.outcome}. Return the new value, KEEP or DELETE`,
+        'The update function returned nothing, so nothing was written. Return the new value, KEEP or DELETE',
       );
     }
     if (result === KEEP || (result === DELETE && entry === undefined)) return entry;
@@ -118,8 +114,10 @@ export const runUpdate = async (
       const { code } = error as NoriError;
       if (code !== 'VERSION_MISMATCH' && code !== 'ALREADY_EXISTS') throw error;
     }
-    reruns.onConflict(`Conflict on key ${keyText(key)}`, hasRead, 'update', 'Return the new value, or use transact');
-    const { conflicts } = reruns;
+    if (++conflicts === attemptsMax) {
+      const message = `The update was not applied in ${conflicts} attempts (maxAttempts): other writes changed the key`;
+      throw new NoriError('CONFLICT', message, keyDetail(key));
+    }
     // Every other round starts at once. A conflict is reported just after the winner's commit, which is the best moment
     // to read; a caller that always backed off would starve beside one that updates in a loop.
     const delayMs = conflicts % 2 === 1 ? 0 : backoffMs(conflicts / 2, BACKOFF_MIN_MS, BACKOFF_MAX_MS, clock.random);

@@ -119,10 +119,12 @@ export class NoriClient extends BaseClient {
   }
 
   async put(key: Bytes, value: Bytes, options: PutOptions = NO_OPTIONS, extra?: never): Promise<PutResult> {
+    this.#scope.guard.check();
     return this.#put(key, value, checkCall(options, PUT, extra), activeTraceparent());
   }
 
   async delete(key: Bytes, options: DeleteOptions = NO_OPTIONS, extra?: never): Promise<DeleteResult> {
+    this.#scope.guard.check();
     return this.#delete(key, checkCall(options, DELETE, extra), activeTraceparent());
   }
 
@@ -156,22 +158,14 @@ export class NoriClient extends BaseClient {
     const request = (identity: Identity) => putRequest(row, identity);
     const decode = (response: Uint8Array) => responses.put(response);
     const rpc = { method: 'Put', key: row.key, value: row.value, request, decode } as const;
-    const sent = this.#batches.send(row, rpc, options, traceparent);
-    return this.#scope.ownWrites.record(sent, row);
+    return this.#batches.send(row, rpc, options, traceparent);
   }
 
   #delete(key: Bytes, options: DeleteOptions, traceparent: string, isBulk = false): Promise<DeleteResult> {
     const row = deleteRow(key, options.ifVersion);
     const request = (identity: Identity) => deleteRequest(row, identity);
     const decode = (response: Uint8Array) => responses.delete(response);
-    const sent = this.#batches.send(
-      row,
-      { method: 'Delete', key: row.key, request, decode },
-      options,
-      traceparent,
-      isBulk,
-    );
-    return this.#scope.ownWrites.record(sent, row);
+    return this.#batches.send(row, { method: 'Delete', key: row.key, request, decode }, options, traceparent, isBulk);
   }
 
   #updateHost(): UpdateHost {

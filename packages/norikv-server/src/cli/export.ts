@@ -1,14 +1,14 @@
 // norikv export: the keys of a cluster or a backup, as JSON Lines on stdout.
 import { Command } from 'commander';
-import { takePrefix } from './arguments.js';
+import { takeBound, takePrefix, takeText } from './arguments.js';
 import { addKeyOptions, type BackupKeyFlags } from './backup/keys.js';
 import { usageFailure } from './failure.js';
 import { restrictOutput } from './output.js';
+import { boundsOf, type RangeFlags } from './range-flags.js';
 import { sessionOptions } from './session.js';
 import { parseTempDir } from './transfer/temp-dir.js';
 
-interface ExportFlags extends BackupKeyFlags {
-  readonly prefix?: string;
+interface ExportFlags extends BackupKeyFlags, RangeFlags {
   readonly snapshot?: boolean;
   readonly salvage?: boolean;
   readonly from?: string;
@@ -20,6 +20,9 @@ export const exportCommand = (): Command =>
   addKeyOptions(new Command('export'), 'read')
     .description('Print keys with their values and expiry as JSON Lines, from the cluster or from a backup')
     .option('--prefix <TEXT>', 'export only keys with this prefix', takePrefix)
+    .option('--start <KEY>', 'export only keys from this one upwards', takeText('--start'))
+    .option('--end <KEY>', 'export only keys below this one', takeBound('--end'))
+    .option('--after <KEY>', 'continue an export after this key, which was its last', takeText('--after'))
     .option('--snapshot', "read the cluster's keys at one instant (default); a backup always has one instant")
     .option('--no-snapshot', 'read each page from current data, so that the export outlasts the loss of a node')
     .option('--salvage', 'read damaged replicas too, and list the ranges that none can read; needs an admin')
@@ -27,7 +30,7 @@ export const exportCommand = (): Command =>
     .option('--at <ID|TIME>', 'with --from: this backup, or the last one at or before this time (default: the latest)')
     .option('--temp-dir <DIR>', "with --from: where to unpack the backup (default: the system's temporary directory)")
     .action(async (flags: ExportFlags, command: Command) => {
-      const { prefix = '', snapshot, salvage, from, at, tempDir, ...keyFlags } = flags;
+      const { prefix, start, after, end, snapshot, salvage, from, at, tempDir, ...keyFlags } = flags;
       const session = sessionOptions(command);
       if (salvage && (snapshot || from !== undefined)) {
         throw usageFailure("--salvage reads the cluster's replicas one by one, so it excludes --snapshot and --from");
@@ -41,8 +44,9 @@ export const exportCommand = (): Command =>
       if (from === undefined && (tempDir !== undefined || keyFlags.unencrypted)) {
         throw usageFailure('--temp-dir and --unencrypted require --from DEST');
       }
+      const range = { prefix: prefix ?? '', bounds: boundsOf({ prefix, start, after, end }) };
       const backup = from === undefined ? undefined : { ...keyFlags, from, at, tempDir: parseTempDir(tempDir) };
       restrictOutput();
       const { runExport } = await import('./transfer/run-export.js');
-      await runExport(prefix, backup ?? (salvage ? 'salvage' : snapshot === false ? 'scan' : 'snapshot'), session);
+      await runExport(range, backup ?? (salvage ? 'salvage' : snapshot === false ? 'scan' : 'snapshot'), session);
     });

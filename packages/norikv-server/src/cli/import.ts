@@ -7,6 +7,7 @@ import { parseTempDir } from './transfer/temp-dir.js';
 interface ImportFlags {
   readonly prefix?: string;
   readonly ifAbsent?: boolean;
+  readonly partial?: boolean;
   readonly dryRun?: boolean;
   readonly tempDir?: string;
 }
@@ -17,6 +18,7 @@ export const importCommand = (): Command =>
     .argument('<file>', 'JSON Lines or a JSON array; - for stdin')
     .option('--prefix <TEXT>', 'import only keys with this prefix', takePrefix)
     .option('--if-absent', 'do not overwrite existing keys')
+    .option('--partial', 'accept a part of an export, such as one that was filtered, split or cut off')
     .option('--dry-run', 'only validate and count the rows, without contacting a node')
     .option('--temp-dir <DIR>', "where to keep a copy of stdin or a pipe (default: the system's temporary directory)")
     .action(async (file: string, flags: ImportFlags, command: Command) => {
@@ -25,6 +27,7 @@ export const importCommand = (): Command =>
         path: parsePath('FILE', file),
         prefix: flags.prefix ?? '',
         ifAbsent: flags.ifAbsent === true,
+        isPartial: flags.partial === true,
         isDryRun: flags.dryRun === true,
         tempDir: parseTempDir(flags.tempDir),
       };

@@ -20,16 +20,12 @@ import {
   writeResult,
   writeText,
 } from './output.js';
+import { boundsOf, type RangeFlags } from './range-flags.js';
 import { sessionOptions, withClient, withSnapshotClient } from './session.js';
 import { refuseWildcard } from './wildcards.js';
 
-interface ScanFlags extends FreshnessFlags {
-  readonly prefix?: string;
-  readonly start?: string;
-  readonly after?: string;
-  readonly end?: string;
+interface ScanFlags extends FreshnessFlags, RangeFlags {
   readonly limit?: string;
-  readonly reverse?: boolean;
   readonly keysOnly?: boolean;
   readonly count?: boolean;
   readonly snapshot?: boolean;
@@ -93,18 +89,6 @@ const withStoppableSnapshot: typeof withClient = async (session, use) => {
   } finally {
     process.off('SIGINT', stop).off('SIGTERM', stop);
   }
-};
-
-/** As in the REST API. Beside a prefix an empty key is no bound, for a script's first page. */
-const boundsOf = ({ prefix, start, after, end, reverse }: ScanFlags): Pick<ScanOptions, 'gt' | 'gte' | 'lt'> => {
-  if (prefix === undefined && (start === '' || after === ''))
-    throw usageFailure(`${start === '' ? '--start' : '--after'} is empty; add --prefix, or omit it`);
-  const lower = start ? { gte: start } : {};
-  const upper = end ? { lt: end } : {};
-  const isAbove = (key: string | undefined, other: string | undefined): boolean =>
-    !!key && !!other && Buffer.compare(Buffer.from(key), Buffer.from(other)) > 0;
-  if (!after || (reverse ? isAbove(after, end) : isAbove(start, after))) return { ...lower, ...upper };
-  return reverse ? { ...lower, lt: after } : { gt: after, ...upper };
 };
 
 const countKeys = async (client: NoriClient, { limit, reverse, ...range }: ScanOptions): Promise<number> => {

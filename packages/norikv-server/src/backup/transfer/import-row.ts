@@ -15,7 +15,10 @@ export interface ImportRow {
   readonly line: number;
 }
 
-/** `version` is ignored, because the cluster assigns a new one. So is the `found` of `get -o json`. */
+/**
+ * `version` is ignored, because the cluster assigns a new one. So is the `found` of `get -o json`.
+ * `readRows` checks `more`.
+ */
 const FIELDS: ReadonlySet<string> = new Set([
   'key',
   'keyBase64',
@@ -23,6 +26,7 @@ const FIELDS: ReadonlySet<string> = new Set([
   'valueBase64',
   'version',
   'expiresAtMs',
+  'more',
   'found',
 ]);
 /** March 1973. A smaller number is a duration, or a time in seconds before the year 5138. */

@@ -7,7 +7,7 @@ export type JsonValue = string | number | boolean | null | readonly JsonValue[] 
 /** Enough for the largest key and value with every byte escaped, which takes six characters. */
 export const ROW_CHARS_MAX = 8 * 1024 * 1024;
 const DEPTH_MAX = 32;
-/** A row of an export has at most six. A parsed `{}` takes seventy times the memory of its text. */
+/** A row of an export has at most seven. A parsed `{}` takes seventy times the memory of its text. */
 const ROW_VALUES_MAX = 10_000;
 
 const codeOf = (character: string): number => character.charCodeAt(0);
@@ -33,7 +33,8 @@ const ESCAPED = /(?:\\(?:["\\/bfnrt]|u[\da-fA-F]{4})[ !#-[\]-\uffff]*){1,1000}/y
 const PARTIAL_ESCAPE = /\\(?:u[\da-fA-F]{0,3})?$/y;
 /** What precedes and follows the value in most rows of an export. */
 const EXPORTED_HEAD = /\{"key":"([ !#-[\]-\uffff]*)","value(Base64)?":(?=")/y;
-const EXPORTED_TAIL = /(?:,"version":\{"term":[1-9]\d*,"index":[1-9]\d*\})?(?:,"expiresAtMs":([1-9]\d*))?\}/y;
+const EXPORTED_TAIL =
+  /(?:,"version":\{"term":[1-9]\d*,"index":[1-9]\d*\})?(?:,"expiresAtMs":([1-9]\d*))?(,"more":true)?\}/y;
 const WORD = /[\w+.-]*/y;
 const NUMBER = /^-?(?:0|[1-9]\d*)(?:\.\d+)?(?:[eE][+-]?\d+)?$/;
 const LITERALS: ReadonlyMap<string, JsonValue> = new Map([
@@ -216,6 +217,7 @@ export class JsonReader {
     if (tail === null) return undefined;
     const fields = new Map<string, JsonValue>();
     fields.set('key', head[1]!).set(head[2] === undefined ? 'value' : 'valueBase64', value);
+    if (tail[2] !== undefined) fields.set('more', true);
     return tail[1] === undefined ? fields : fields.set('expiresAtMs', Number(tail[1]));
   }
 

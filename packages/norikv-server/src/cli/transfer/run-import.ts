@@ -25,6 +25,7 @@ export interface ImportOptions {
   readonly prefix: string;
   readonly ifAbsent: boolean;
   readonly isDryRun: boolean;
+  readonly isPartial: boolean;
   readonly tempDir: string;
 }
 
@@ -115,7 +116,7 @@ class Import {
 
   /** Returns what an import without `ifAbsent` would do now. */
   async #validate(input: ImportInput): Promise<ImportCounts> {
-    const { prefix, isDryRun, tempDir } = this.#options;
+    const { prefix, isDryRun, isPartial, tempDir } = this.#options;
     const filter = new RowFilter(prefix);
     let written = 0;
     this.#progress.update(() => `Validated ${filter.counts.rows} rows`);
@@ -131,7 +132,10 @@ class Import {
       latest = error;
     };
     try {
-      for await (const rows of readRows(input.firstPass(isDryRun ? undefined : tempDir), systemClock.now(), onBadRow))
+      for await (const rows of readRows(input.firstPass(isDryRun ? undefined : tempDir), systemClock.now(), {
+        isPartial,
+        onBadRow,
+      }))
         written += filter.select(rows).length;
     } catch (error) {
       printLatest();
@@ -143,7 +147,7 @@ class Import {
   }
 
   async #write(input: ImportInput, planned: ImportCounts, target: PutTarget): Promise<ImportCounts> {
-    const { prefix, ifAbsent } = this.#options;
+    const { prefix, ifAbsent, isPartial } = this.#options;
     const retryForMs = RETRY_FOR_TIMEOUTS * this.#session.timeoutMs;
     const writer = new RowWriter({ target, clock: systemClock, ifAbsent, retryForMs, signal: abortOnStopSignal() });
     const filter = new RowFilter(prefix);
@@ -154,7 +158,8 @@ class Import {
       const retry = writer.lastFailure === undefined ? '' : `; retrying after ${writer.lastFailure.code}`;
       return `Wrote ${written()}${existing > 0 ? `, skipped ${existing} existing` : ''}${retry}`;
     });
-    for await (const rows of readRows(input.secondPass(), systemClock.now())) await writer.write(filter.select(rows));
+    for await (const rows of readRows(input.secondPass(), systemClock.now(), { isPartial }))
+      await writer.write(filter.select(rows));
     await writer.finish();
     if (filter.counts.rows !== planned.rows) throw new InputError('the file changed during the import');
     return { ...filter.counts, ...writer.counts };

@@ -35,7 +35,7 @@ import type { Snapshot } from './base/read-types.js';
 import type { BatchOperation, WriteOptions } from './base/write-types.js';
 import { LevelChainedBatch } from './level-adapter/chained-batch.js';
 import type { Format, Stored } from './level-adapter/encoding.js';
-import { decode, keyOf, ownArgument, ownBytes, ownOperations } from './level-adapter/encoding.js';
+import { decode, keyOf, ownArgument, ownBytes, ownOperations, storedValueOf } from './level-adapter/encoding.js';
 import { guardEncoding } from './level-adapter/guarded-encoding.js';
 import {
   checkClear,
@@ -348,7 +348,7 @@ export class NoriLevel<KDefault = string, VDefault = string> extends AbstractLev
       checkValue(value);
       const itsKey = this.keyEncoding().encode(key as KDefault);
       const itsValue = this.valueEncoding().encode(value as VDefault);
-      return this.#writes.of(this.lsm.put(keyOf(itsKey), itsValue, writeOptions(settings)));
+      return this.#writes.of(this.lsm.put(keyOf(itsKey), storedValueOf(itsValue), writeOptions(settings)));
     } catch {
       return undefined;
     }
@@ -476,7 +476,7 @@ export class NoriLevel<KDefault = string, VDefault = string> extends AbstractLev
   /** @internal */
   _put(key: Stored, value: Stored, options: NoriLevelWriteOptions): Promise<void> {
     this.#checkWrite(options);
-    return this.#writes.of(this.lsm.put(keyOf(key), value, writeOptions(options)));
+    return this.#writes.of(this.lsm.put(keyOf(key), storedValueOf(value), writeOptions(options)));
   }
 
   /** @internal */

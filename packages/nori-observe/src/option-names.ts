@@ -2,6 +2,12 @@
 //
 // Like invariants.ts, this is no entry point. Each package's build inlines it.
 
+/**
+ * Marks a range that reads accept, but a delete must refuse. Its value is the reason. A key format sets it, and it
+ * survives a spread.
+ */
+export const NOT_FOR_DELETE: unique symbol = /* @__PURE__ */ Symbol.for('norikv.notForDelete');
+
 /** A name in lower case and without punctuation. */
 const plainName = (name: string): string => name.toLowerCase().replace(/[^a-z\d]/g, '');
 

@@ -84,20 +84,17 @@ export const keyAfter = (key: Uint8Array): Uint8Array => {
   return after;
 };
 
-/** Encodes a string value as UTF-8, with U+FFFD for lone surrogates. Bytes are returned without a copy. */
-export const valueToBytes = (value: Bytes): Uint8Array => (typeof value === 'string' ? encoder.encode(value) : value);
-
 /**
- * Encodes a string key as UTF-8. Bytes are returned without a copy.
- * @throws LsmError `LSM_INVALID_ARGUMENT` for a lone surrogate, because distinct keys would get the same bytes
+ * Encodes a string as UTF-8. Bytes are returned without a copy.
+ * @throws LsmError `LSM_INVALID_ARGUMENT` for a lone surrogate, which would be stored as another character
  */
-export const toBytes = (bytes: Bytes): Uint8Array => {
+export const toBytes = (bytes: Bytes, what: 'key' | 'value' = 'key'): Uint8Array => {
   if (typeof bytes !== 'string') return bytes;
   const utf8 = encoder.encode(bytes);
   if (utf8.length !== bytes.length && LONE_SURROGATE.test(bytes)) {
     throw invalid(
-      'The key contains a lone surrogate, which UTF-8 cannot encode. Split ' +
-        'strings between characters, or pass bytes',
+      `The ${what} contains a lone surrogate, which UTF-8 cannot encode. Split ` +
+        'strings between characters, call toWellFormed(), or pass bytes',
     );
   }
   return utf8;

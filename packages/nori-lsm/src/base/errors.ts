@@ -52,8 +52,11 @@ export class LsmError extends Error {
   override readonly name = 'LsmError';
   readonly file: string | undefined;
   readonly offset: number | undefined;
-  /** With `LSM_CONDITION_FAILED`: the key whose condition did not hold. */
-  readonly key: Uint8Array | undefined;
+  /**
+   * The key whose condition did not hold, or that could not be decoded or encoded. A key may be a secret, so no message
+   * quotes it, and this property is not enumerable.
+   */
+  declare readonly key: Uint8Array | undefined;
   /** The message without `remedy`. */
   declare readonly diagnosis: string;
   /** What the message advises for a damaged or missing file. Undefined for other errors. */
@@ -70,7 +73,7 @@ export class LsmError extends Error {
     Object.defineProperties(this, { diagnosis: { value: diagnosis }, remedy: { value: remedy } });
     this.file = details.file;
     this.offset = details.offset;
-    this.key = details.key;
+    Object.defineProperty(this, 'key', { value: details.key });
   }
 }
 

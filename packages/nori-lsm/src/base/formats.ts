@@ -1,12 +1,9 @@
 // Converts keys and values to and from text and JSON, by the rules of norikv-client.
-import { Buffer, isUtf8 } from 'node:buffer';
 import { parseJson, stringifyJson } from 'nori-observe/json';
-import type { Bytes } from './bytes.js';
+import { type Bytes, copyOf, toBytes } from './bytes.js';
 import { invalid, LsmError } from './errors.js';
 import { quote } from './quote.js';
 import type { Format } from './read-types.js';
-
-const HEX_BYTES_MAX = 50;
 
 let decoder: InstanceType<typeof TextDecoder> | undefined;
 
@@ -14,11 +11,8 @@ let decoder: InstanceType<typeof TextDecoder> | undefined;
 const toText = (bytes: Uint8Array): string =>
   (decoder ??= new TextDecoder('utf-8', { fatal: true, ignoreBOM: true })).decode(bytes);
 
-const shown = (key: Bytes): string => {
-  if (typeof key === 'string') return quote(key);
-  if (isUtf8(key)) return quote(toText(key));
-  return `0x${Buffer.from(key.subarray(0, HEX_BYTES_MAX)).toString('hex')}${key.length > HEX_BYTES_MAX ? '...' : ''}`;
-};
+const invalidAt = (key: Bytes, message: string, cause?: unknown): LsmError =>
+  new LsmError('LSM_INVALID_ARGUMENT', message, { key: copyOf(toBytes(key)), cause });
 
 /** Checks the option `as`. Returns undefined for bytes. */
 export const toFormat = (as: unknown): Format | undefined => {
@@ -32,8 +26,7 @@ export const decodeKey = (key: Uint8Array): string => {
   try {
     return toText(key);
   } catch (cause) {
-    const message = `The key ${shown(key)} is not valid UTF-8. Read it as bytes.`;
-    throw new LsmError('LSM_INVALID_ARGUMENT', message, { cause });
+    throw invalidAt(key, 'The key is not valid UTF-8. Read it as bytes.', cause);
   }
 };
 
@@ -43,10 +36,10 @@ export const decodeValue = (key: Bytes, value: Uint8Array, format: Format): unkn
   try {
     text = toText(value);
     return format === 'text' ? text : parseJson(text[0] === '\ufeff' ? text.slice(1) : text);
-  } catch (cause) {
+  } catch {
+    // The parser's own error quotes the value.
     const [wanted, instead] = text === undefined ? ['UTF-8', 'bytes'] : ['JSON', 'text or bytes'];
-    const message = `The value is not valid ${wanted} at key ${shown(key)}. Read it as ${instead}.`;
-    throw new LsmError('LSM_INVALID_ARGUMENT', message, { cause });
+    throw invalidAt(key, `The value is not valid ${wanted}. Read it as ${instead}.`);
   }
 };
 
@@ -62,7 +55,6 @@ export const encodeJson = (key: Uint8Array, value: unknown): string => {
     return stringifyJson(value);
   } catch (cause) {
     const why = (cause as Error | undefined)?.message ?? String(cause);
-    const message = `The value for key ${shown(key)} has no JSON form (${why}). Nothing was written.`;
-    throw new LsmError('LSM_INVALID_ARGUMENT', message, { cause });
+    throw invalidAt(key, `The value has no JSON form (${why}). Nothing was written.`, cause);
   }
 };

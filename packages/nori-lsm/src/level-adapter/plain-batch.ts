@@ -3,7 +3,7 @@
 
 import { checkKeyOperation } from '../base/option-check.js';
 import type { BatchOperation } from '../base/write-types.js';
-import { keyOf, type Stored } from './encoding.js';
+import { keyOf, type Stored, storedValueOf } from './encoding.js';
 import { checkValue } from './guarded-level.js';
 import { LEVEL_WRITE } from './level-shapes.js';
 
@@ -48,7 +48,7 @@ export const plainBatch = (
 
 /** Builds a put from known fields only, so that a caller's extra fields are not read as nori-lsm options. */
 export const putOf = (key: Stored, value: Stored, ttlMs: number | undefined): BatchOperation => {
-  const put = { type: 'put', key: keyOf(key), value } as const;
+  const put = { type: 'put', key: keyOf(key), value: storedValueOf(value) } as const;
   return ttlMs === undefined ? put : { ...put, ttlMs };
 };
 

@@ -37,7 +37,6 @@ export interface ConditionSource {
 }
 
 const latin1 = new TextDecoder('latin1');
-const SHOWN_BYTES_MAX = 40;
 
 /**
  * Parses the condition of a write to the stored `key`; undefined if it has none.
@@ -104,16 +103,6 @@ export class ConditionEvaluator {
 const conditionFailed = (key: Uint8Array, version: number, found: number): LsmError => {
   const what = found === 0 ? 'is absent' : `has version ${found}`;
   const wanted = version === 0 ? 'absent' : `version ${version}`;
-  const message = `Nothing was written: key ${shown(key)} ${what}, expected ${wanted}. Read it again before you retry.`;
+  const message = `Nothing was written: the key ${what}, expected ${wanted}. Read it again before you retry.`;
   return new LsmError('LSM_CONDITION_FAILED', message, { key });
-};
-
-/** Formats a key for a message: as text if it is printable ASCII, otherwise as hex. */
-const shown = (key: Uint8Array): string => {
-  const begin = key.subarray(0, SHOWN_BYTES_MAX);
-  const isPlain = begin.every((byte) => byte >= 0x20 && byte < 0x7f);
-  const text = isPlain
-    ? JSON.stringify(latin1.decode(begin))
-    : `0x${Array.from(begin, (byte) => byte.toString(16).padStart(2, '0')).join('')}`;
-  return key.length > SHOWN_BYTES_MAX ? `${text}… (${key.length} bytes)` : text;
 };

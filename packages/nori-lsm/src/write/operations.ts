@@ -1,7 +1,8 @@
 // Validates and encodes the arguments of `put`, `delete` and `batch`.
 
+import { NOT_FOR_DELETE } from 'nori-observe/option-names';
 import type { Bytes } from '../base/bytes.js';
-import { checkBytes, toBytes, valueToBytes } from '../base/bytes.js';
+import { checkBytes, toBytes } from '../base/bytes.js';
 import { DELETED_RANGE } from '../base/call-shapes.js';
 import { assertObject, invalid } from '../base/errors.js';
 import type { KeyCodec } from '../base/key-codec.js';
@@ -122,6 +123,8 @@ export const deletedRange = (
   bounds: KeyBounds,
   keys: KeyCodec,
 ): readonly [start: Uint8Array, end: Uint8Array] | undefined => {
+  const problem = (bounds as { readonly [NOT_FOR_DELETE]?: string })[NOT_FOR_DELETE];
+  if (problem !== undefined) throw invalid(problem);
   const given = BOUND_NAMES.filter((name) => name in bounds);
   const unset = given.find((name) => bounds[name] === undefined);
   if (unset !== undefined) throw invalid(`Nothing was deleted: the bound ${unset} is undefined. For none, omit it`);
@@ -188,7 +191,7 @@ export const checkedKey = (key: Bytes): Uint8Array => checkBytes(toBytes(key), '
 
 export const checkedValue = (value: Bytes): Uint8Array =>
   checkBytes(
-    valueToBytes(value),
+    toBytes(value, 'value'),
     'A value',
     'a Uint8Array or a string. For other values, use putJson, or JSON.stringify in a batch',
   );

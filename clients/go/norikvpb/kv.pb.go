@@ -196,7 +196,7 @@ const (
 	TxnWrite_KIND_INCREMENT TxnWrite_Kind = 3
 	// Replaces the expiry of an existing key, and keeps its value and version.
 	TxnWrite_KIND_TOUCH TxnWrite_Kind = 4
-	// A put that keeps the key's expiry, and has no `ttl_ms`. An absent key gets no expiry. A node whose ClusterView
+	// A put that keeps the key's expiry, and has no `ttl_ms`. An absent key is REASON_ABSENT. A node whose ClusterView
 	// has a `protocol_revision` below 2 rejects it with INVALID_ARGUMENT.
 	TxnWrite_KIND_PUT_KEEP_TTL TxnWrite_Kind = 5
 )
@@ -256,7 +256,7 @@ const (
 	TxnFailure_REASON_CHECK TxnFailure_Reason = 1
 	// The result of an increment is outside its bounds. `index` is a position in `writes`.
 	TxnFailure_REASON_BOUNDS TxnFailure_Reason = 2
-	// The key of a touch does not exist. `index` is a position in `writes`.
+	// The key of a touch, or of a put that keeps its TTL, does not exist. `index` is a position in `writes`.
 	TxnFailure_REASON_ABSENT TxnFailure_Reason = 3
 	// A range has changed, or the view can no longer show that it has not. `index` is a position in `unchanged`.
 	TxnFailure_REASON_CHANGED TxnFailure_Reason = 4
@@ -1924,7 +1924,7 @@ type WatchRequest struct {
 	Cursor string `protobuf:"bytes,4,opt,name=cursor,proto3" json:"cursor,omitempty"`
 	// The longest time between two responses: from 200 to 60,000. 0 means the default of 5,000.
 	ProgressIntervalMs uint32 `protobuf:"varint,5,opt,name=progress_interval_ms,json=progressIntervalMs,proto3" json:"progress_interval_ms,omitempty"`
-	// Also sends a change when a key expires.
+	// A key that expires is always a change. With this, its kind is 4 (expire). Without it, its kind is 2 (delete).
 	Expiries bool `protobuf:"varint,6,opt,name=expiries,proto3" json:"expiries,omitempty"`
 	// Sends each Raft group's changes without waiting for another group, so a transaction over several groups may arrive
 	// in parts. By default, an unreachable group can delay the others. A watch may drop this option when it resumes. One
@@ -2032,14 +2032,14 @@ type WatchResponse struct {
 	Cursor string `protobuf:"bytes,7,opt,name=cursor,proto3" json:"cursor,omitempty"`
 	// When the node made this response, the stream had delivered every change that was acknowledged before it was opened,
 	// or more than 2 seconds earlier (about 2.5 if a leader has no lease). All watched Raft groups were reachable, no
-	// backlog was known behind these changes, and requested expiries were not reported late. It can turn false and true
+	// backlog was known behind these changes, and expiries were not reported late. It can turn false and true
 	// again on a healthy stream.
 	Synced bool `protobuf:"varint,8,opt,name=synced,proto3" json:"synced,omitempty"`
 	// The initial state starts with this response. The caller must discard what it has received before.
 	Reset_ bool `protobuf:"varint,9,opt,name=reset,proto3" json:"reset,omitempty"`
 	// The number of watched Raft groups whose changes are delayed because they have no reachable leader.
 	UnreachableGroups uint32 `protobuf:"varint,10,opt,name=unreachable_groups,json=unreachableGroups,proto3" json:"unreachable_groups,omitempty"`
-	// Set in every response of a stream that sends expiries.
+	// Repeats `WatchRequest.expiries`.
 	Expiries bool `protobuf:"varint,11,opt,name=expiries,proto3" json:"expiries,omitempty"`
 	// The node cannot reach a majority of the nodes, so another may serve the watch better. Each change causes a response.
 	NoQuorum bool `protobuf:"varint,12,opt,name=no_quorum,json=noQuorum,proto3" json:"no_quorum,omitempty"`

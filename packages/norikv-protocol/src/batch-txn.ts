@@ -17,11 +17,15 @@ export interface BatchTxn {
   readonly txn: Pick<TxnFields, 'checks' | 'reads' | 'writes'>;
   /** Why the transaction is too large, if it is. */
   readonly problem: string | undefined;
-  /** For each check, the position of its write in the batch. */
-  readonly checked: readonly number[];
+  /** The position in the batch of the write that a rejection is about. */
+  failedAt(rejection: Pick<Extract<TxnResultFields, { ok: false }>, 'reason' | 'index'>): number;
   /** One result for each write of the batch. Only that of a delete has `deleted`. */
   resultsOf(committed: Extract<TxnResultFields, { ok: true }>): { version: Version; deleted?: boolean }[];
 }
+
+/** The message of the `VERSION_MISMATCH` for a put that keeps the TTL of an absent key. */
+export const KEEP_TTL_OF_ABSENT_KEY =
+  'The key does not exist, so it has no TTL to keep, and nothing was written. To create the key, give it a TTL';
 
 const idOf = (key: Uint8Array): string => Reflect.apply(String.fromCharCode, undefined, key);
 
@@ -49,11 +53,15 @@ export const batchTxn = (batch: readonly BatchWrite[]): BatchTxn => {
   // Only a read shows whether a delete that a put replaces would have found its key.
   const replaced = batch.filter(({ kind, key }) => kind === 'delete' && last.get(idOf(key))!.kind === 'put');
   const count = checks.length + replaced.length + last.size;
-  const limit = `the limit with several hash tags or keepTtl is ${LIMITS.txnOperationsMax}`;
+  const limit = `the limit with several hash tags or keepTtl is ${LIMITS.txnOperationsMax}. Split it, or set atomic to false`;
   return {
     txn: { checks, reads: replaced.map(({ key }) => key), writes: [...last.values()] },
     problem: count > LIMITS.txnOperationsMax ? `The batch has ${count} writes and conditions; ${limit}` : undefined,
-    checked,
+    failedAt({ reason, index }) {
+      if (reason === 'check') return checked[index]!;
+      const id = [...last.keys()][index];
+      return batch.findLastIndex(({ key }) => idOf(key) === id);
+    },
     resultsOf({ reads, writes }) {
       const results = new Map([...last.keys()].map((id, at) => [id, writes[at]!]));
       return batch.map((write) => {

@@ -3,6 +3,9 @@
 import { ConfigError } from '../config/config-error.js';
 import { withoutKeys } from '../config/text.js';
 import { CommandFailure, EXIT, type ExitCode, exitOfCode } from '../domain/command-failure.js';
+import { displayKey } from '../domain/display-text.js';
+import { excerpt } from '../domain/excerpt.js';
+import { asSentence } from '../domain/punctuation.js';
 import { StartupError, type StartupErrorCode } from '../domain/startup-error.js';
 
 export { CommandFailure, EXIT, type ExitCode };
@@ -53,10 +56,22 @@ export const TOKEN = /(nkv_[0-9a-f]{12}_)[\w-]+/g;
 export const describeFailure = (error: unknown): { exitCode: ExitCode; line: string } => {
   const code = codeOf(error);
   // Messages quote arguments, and a token is easily pasted in the wrong place.
-  const message = (error instanceof Error ? error.message : String(error)).replace(TOKEN, '$1...');
+  const message = withKey(error instanceof Error ? error.message : String(error), error).replace(TOKEN, '$1...');
   const exitCode = exitCodeOf(error);
   const line = `norikv: ${code}: ${message.trim().replace(/\s*[\r\n]+\s*/g, ' ')}`;
   return { exitCode, line: exitCode === EXIT.usage ? withoutKeys(line) : line };
+};
+
+interface KeyedError {
+  readonly details?: { readonly key?: string | Uint8Array };
+  readonly cause?: KeyedError;
+}
+
+/** The SDK keeps keys out of its messages, which programs log. An operator needs to see them. */
+const withKey = (message: string, error: unknown): string => {
+  const { details, cause } = (error ?? {}) as KeyedError;
+  const key = details?.key ?? cause?.details?.key;
+  return key === undefined ? message : `${asSentence(message)} Key: ${excerpt(displayKey(Buffer.from(key)))}`;
 };
 
 const codeOf = (error: unknown): string => {

@@ -1,13 +1,15 @@
 // The global options, and a client connected with them.
 import { join } from 'node:path';
 import { type Command, Option } from 'commander';
-import type { Credentials, NoriClient } from 'norikv-client';
+import type { Credentials, NoriClient, NoriError } from 'norikv-client';
 import { ConfigError } from '../config/config-error.js';
 import { trimmed } from '../config/text.js';
 import { nonEmptyVariable, unknownVariables } from '../config/variables.js';
+import { displayKey } from '../domain/display-text.js';
 import { parseChoice, parseEndpoints, parseInteger, parsePath, parseScheme } from './arguments.js';
 import { usageFailure } from './failure.js';
 import { type OutputFormat, withExitCleanup } from './output.js';
+import { shellWord } from './shell-syntax.js';
 
 const TIMEOUT_DEFAULT_MS = 10_000;
 const TIMEOUT_MAX_MS = 3_600_000;
@@ -117,6 +119,12 @@ export const withClient = async <T>(options: SessionOptions, use: (client: NoriC
   }
 };
 
+/** A key as a shell passes it on. */
+const keyArgument = (key: Uint8Array): string => {
+  const text = displayKey(key);
+  return text.startsWith("$'") ? text : shellWord(text);
+};
+
 /** {@link withClient} for a command that opens a snapshot. An early exit closes the client, and thus the snapshot. */
 export const withSnapshotClient: typeof withClient = (options, use) =>
   withClient(options, (client) =>
@@ -125,7 +133,10 @@ export const withSnapshotClient: typeof withClient = (options, use) =>
       () => use(client),
     ),
   ).catch((error: unknown) => {
-    // The error of a scan that has lost its snapshot names the SDK's option.
-    if (error instanceof Error) error.message = error.message.replace('with snapshot: false.', 'with --no-snapshot.');
+    // The error of a scan that has lost its snapshot names the SDK's options.
+    const lastKey = (error as Partial<NoriError> | undefined)?.details?.lastKey;
+    const flags = `${lastKey ? `--after ${keyArgument(lastKey)} ` : ''}--no-snapshot`;
+    if (error instanceof Error)
+      error.message = error.message.replace(/(after details\.lastKey )?with snapshot: false\./, () => `with ${flags}.`);
     throw error;
   });

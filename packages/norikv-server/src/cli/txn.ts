@@ -27,7 +27,7 @@ Example:
     "writes": [{"type": "put", "key": "{a}:lock", "value": "me", "ttlMs": 5000}]}'
 
 A check has "version", "absent" or "present". The type of a write is put, delete, increment or touch.
-A put with "keepTtl": true keeps the expiry of its key.`;
+A put with "keepTtl": true keeps the expiry of its key, which must exist.`;
 
 export const txnCommand = (): Command =>
   new Command('txn')
@@ -42,7 +42,9 @@ export const txnCommand = (): Command =>
       if (!result.ok) {
         const rejected = rejectedJson(txn, result);
         if (session.output === 'json') await writeJson(rejected);
-        throw new CommandFailure(rejected.code, `${rejected.message}.`);
+        const { key } =
+          result.reason === 'changed' ? {} : txn[result.reason === 'check' ? 'checks' : 'writes'][result.index]!;
+        throw Object.assign(new CommandFailure(rejected.code, `${rejected.message}.`), { details: { key } });
       }
       if (session.output === 'json') await writeJson(committedJson(txn, result));
       else if (session.output === 'table') await writeOut(toTable(txn, result));

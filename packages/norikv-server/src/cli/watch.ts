@@ -1,7 +1,7 @@
 // norikv watch [KEY...]: changes as they happen. The cursor advances only after its batch has been written to stdout.
 
 import { Command } from 'commander';
-import type { ChangeOrExpiry, WatchBatch } from 'norikv-client';
+import type { Change, WatchBatch } from 'norikv-client';
 import { EntryWriter } from '../adapters/http/entry-writer.js';
 import { writeBatchJson } from '../adapters/http/result-json.js';
 import { parsePath, takeText } from './arguments.js';
@@ -14,13 +14,10 @@ import { StopSignal } from './stop-signal.js';
 interface WatchFlags {
   readonly prefix?: readonly string[];
   readonly initial?: true;
-  readonly expiries?: true;
   readonly partial?: true;
   readonly cursor?: string;
   readonly cursorFile?: string;
 }
-
-type Batch = WatchBatch<ChangeOrExpiry>;
 
 /** How long a stop waits for a reader of stdout that has stalled, or for a connection attempt. */
 const STOP_MS = 1000;
@@ -35,13 +32,12 @@ export const watchCommand = (): Command =>
     .argument('[key...]', 'keys to watch (default: all keys, unless --prefix is given)', collect('key'))
     .option('--prefix <TEXT>', 'watch the keys with this prefix; repeatable', collect('--prefix'))
     .option('--initial', 'print the existing keys first, unless there is a cursor')
-    .option('--expiries', 'also print when a key expires, and the expiry time of each put')
     .option('--partial', 'let no Raft group wait for another, so that a transaction may arrive in parts')
     .option('--cursor <CURSOR>', 'resume after this cursor, with the same keys and prefixes')
     .option('--cursor-file <FILE>', 'resume from this file if it exists, and keep the latest cursor in it')
     .action(async (keys: readonly string[], flags: WatchFlags, command: Command) => {
       const session = sessionOptions(command);
-      const { prefix: prefixes = [], initial = false, expiries = false, partial = false } = flags;
+      const { prefix: prefixes = [], initial = false, partial = false } = flags;
       const selection = { ...(keys.length > 0 && { keys }), ...(prefixes.length > 0 && { prefixes }) };
       if (flags.cursor !== undefined && flags.cursorFile !== undefined) {
         throw usageFailure('--cursor and --cursor-file are mutually exclusive');
@@ -56,7 +52,7 @@ export const watchCommand = (): Command =>
       }
       const isJson = session.output === 'json';
       const isContinued = flags.cursor !== undefined || file !== undefined;
-      const write = isJson ? writeJsonLine : plainWriter(expiries, isContinued);
+      const write = isJson ? writeJsonLine : plainWriter(isContinued);
       let cursor = flags.cursor?.trim() || file?.cursor || undefined;
       const reportCursor = (): void => {
         if (!isJson && file === undefined && cursor !== undefined) writeError(`To resume, add --cursor ${cursor}`);
@@ -68,7 +64,7 @@ export const watchCommand = (): Command =>
       const signal = stopSignal(reportCursor);
       try {
         await withClient(session, async (client) => {
-          for await (const batch of client.watch({ ...selection, initial, expiries, partial, cursor, signal })) {
+          for await (const batch of client.watch({ ...selection, initial, partial, cursor, signal })) {
             // The reader discards its keys at a reset, so no later run may continue from before it.
             if (batch.reset) await moveTo(undefined);
             await write(batch);
@@ -100,11 +96,12 @@ const stopSignal = (beforeExit: () => void): AbortSignal => {
   return controller.signal;
 };
 
-const writeJsonLine = (batch: Batch): Promise<void> =>
+const writeJsonLine = (batch: WatchBatch): Promise<void> =>
   writeText(writeBatchJson(new EntryWriter(), batch).ascii('\n').take());
 
-const toLine = ({ kind, key, value, expiresAtMs }: ChangeOrExpiry, showsExpiry: boolean): KeyLine => {
-  if (kind === 'touch' || kind === 'expire') return [kind, key, expiryText(expiresAtMs)];
+const toLine = ({ kind, key, value, expired, expiresAtMs }: Change, showsExpiry: boolean): KeyLine => {
+  if (expired) return [kind, key, 'expired'];
+  if (kind === 'touch') return [kind, key, expiryText(expiresAtMs)];
   return [kind, key, value, showsExpiry && expiresAtMs ? expiryText(expiresAtMs) : undefined];
 };
 
@@ -112,9 +109,9 @@ const toLine = ({ kind, key, value, expiresAtMs }: ChangeOrExpiry, showsExpiry: 
  * Writes the changes and resets to stdout, and what else a batch says to stderr.
  * @param isContinued the reader may have lines from an earlier run
  */
-const plainWriter = (expiries: boolean, isContinued: boolean): ((batch: Batch) => Promise<void>) => {
-  // Without --expiries, programs may rely on the value being the rest of the line.
-  const showsExpiry = expiries || process.stdout.isTTY;
+const plainWriter = (isContinued: boolean): ((batch: WatchBatch) => Promise<void>) => {
+  // In a pipe, the value is the rest of the line.
+  const showsExpiry = process.stdout.isTTY;
   let hasChanges = isContinued;
   let wasSynced = false;
   return async ({ changes, synced, reset }) => {

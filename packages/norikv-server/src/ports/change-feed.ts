@@ -11,7 +11,7 @@ export interface WatchQuery {
   readonly cursor: string;
   /** 0 selects the default. */
   readonly progressIntervalMs: number;
-  /** Also deliver changes of kind `expire`. */
+  /** An expiry has the kind `expire`, instead of `delete`. */
   readonly expiries?: boolean;
   /** No group waits for another, so transactions may arrive in parts. */
   readonly partial?: boolean;

@@ -26,25 +26,24 @@ export interface ChangeListener {
   onReplaced(group: GroupId): void;
 }
 
+export interface Barrier {
+  readonly position: TimedPosition;
+  /** A transaction that was prepared before the call has yet to write a key of the ranges, or to abort. */
+  readonly hasUnresolvedParts: boolean;
+}
+
 export interface ChangeHistory {
   /** The replica's applied position. Undefined: there is none, or its state is being replaced. */
   applied(group: GroupId): TimedPosition | undefined;
   /**
-   * On the leader: resolves with an applied position that covers every write acknowledged before the call, and after
-   * which all replicas record their effects.
-   * @param withExpiries the group must also have expiry events from there on. The position then covers the keys that
-   *   were due at the call, unless {@link ChangeHistory.areExpiriesLate}
+   * On the leader: resolves with an applied position after which all replicas record their effects and expiries. It
+   * covers every write that was acknowledged before the call, unless `hasUnresolvedParts`. It also covers the keys that
+   * were due at the call, unless {@link ChangeHistory.areExpiriesLate}.
    * @param ranges transactions on other keys are not waited for. Default, or if empty: all keys
    * @param withCopies the group's decisions must also have their participants' changes from there on
    * @throws NodeError such as `NOT_LEADER`
    */
-  barrier(
-    group: GroupId,
-    deadlineMs: number,
-    withExpiries?: boolean,
-    ranges?: KeyRanges,
-    withCopies?: boolean,
-  ): Promise<TimedPosition>;
+  barrier(group: GroupId, deadlineMs: number, ranges?: KeyRanges, withCopies?: boolean): Promise<Barrier>;
   /** The index of the entry after which the group has expiry events. Undefined: the replica has applied none such. */
   expiriesSince(group: GroupId): number | undefined;
   /**

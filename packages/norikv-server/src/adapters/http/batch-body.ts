@@ -10,7 +10,7 @@ import { excerpt } from '../../domain/excerpt.js';
 import { NodeError } from '../../domain/node-error.js';
 import type { ReadFreshness } from '../../ports/kv.js';
 import type { SingleWrite } from '../requests/single-operation.js';
-import { bytesOf, decodeBody, fieldsOf, jsonName, parseStrictJson, shown } from './json-body.js';
+import { bytesOf, decodeBody, fieldsOf, jsonName, kindOf, parseStrictJson, shown } from './json-body.js';
 import { expiryOf, freshnessOf, nodeConditionOf } from './operation-parameters.js';
 import { allowedNames, choiceParameter } from './query.js';
 import { KEY_ROUTE } from './routes.js';
@@ -44,7 +44,7 @@ const parameterText = (name: string, value: unknown): string => {
 
 const toOperation = (given: unknown): BatchOperation => {
   if (typeof given !== 'object' || given === null || Array.isArray(given)) {
-    throw invalid(`${shown(given)} must be an object, such as {"op":"get","key":"a"}`);
+    throw invalid(`${kindOf(given)} must be an object, such as {"op":"get","key":"a"}`);
   }
   const fields = fieldsOf(given);
   const op = fields.get('op');
@@ -69,7 +69,7 @@ const toOperation = (given: unknown): BatchOperation => {
 /** Parses a batch. @throws NodeError `INVALID_ARGUMENT`, with the operation's 0-based index */
 export const parseBatch = (body: Uint8Array): BatchOperation[] => {
   const list = parseStrictJson(decodeBody(body), 'The body');
-  if (!Array.isArray(list)) throw invalid(`The body is ${shown(list)}: must be an array of operations`);
+  if (!Array.isArray(list)) throw invalid(`The body is ${kindOf(list)}: must be an array of operations`);
   if (list.length > LIMITS.frameRowsMax) {
     throw invalid(`The batch has ${list.length} operations: the limit is ${LIMITS.frameRowsMax}`);
   }

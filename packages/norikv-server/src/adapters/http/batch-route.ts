@@ -1,5 +1,4 @@
-// Runs the batches of `POST /kv/`. Each result has the status and body of the equivalent single request. Operations on
-// the same key run in order, and all others concurrently.
+// Runs the batches of `POST /kv/`. Each result has the status and body of the equivalent single request.
 import type { Clock } from 'nori-io';
 import { ERROR_TABLE, LIMITS } from 'norikv-protocol';
 import type { Account } from '../../core/admission/account.js';
@@ -29,15 +28,36 @@ export const writtenBody = (kind: 'put' | 'delete', { version, existed }: Writte
 /** The HTTP status for a write. */
 export const writtenStatus = ({ existed }: Written): number => (existed ? 200 : 404);
 
-/** Runs operations; resolves with a result for each, in order. */
+/** The status and body of one operation. */
+export interface BatchResult {
+  readonly status: number;
+  readonly code?: string;
+  readonly message?: string;
+  readonly [field: string]: unknown;
+}
+
+/**
+ * The response to independent operations of which some have failed, or undefined if none has. A key that a get or delete
+ * does not find is no failure.
+ */
+export const batchFailure = (results: readonly BatchResult[]): { status: number; body: object } | undefined => {
+  const failed = results.filter(({ code }) => code !== undefined && code !== NOT_FOUND.code);
+  const [first] = failed;
+  if (first === undefined) return undefined;
+  const count = `${failed.length} of ${results.length} operations failed, and the others took effect`;
+  const message = `${count}. The first is operation ${results.indexOf(first)}: ${first.message}`;
+  return { status: first.status, body: { code: first.code, message, results } };
+};
+
+/** Resolves with a result for each operation. Those on the same key run in order, and all others concurrently. */
 export const runBatch = async (
   batch: readonly BatchOperation[],
   { operations, clock, httpAddress, defect }: BatchContext,
   deadlineMs: number,
   signal: AbortSignal,
-): Promise<object[]> => {
+): Promise<BatchResult[]> => {
   let valueBytes = 0;
-  const run = async (operation: BatchOperation): Promise<object> => {
+  const run = async (operation: BatchOperation): Promise<BatchResult> => {
     if (operation.kind !== 'get') {
       const written = await operations.write(operation, deadlineMs, signal);
       return { status: writtenStatus(written), ...writtenBody(operation.kind, written) };
@@ -58,14 +78,14 @@ export const runBatch = async (
       ...expiryField(found.expiresAtMs),
     };
   };
-  const failed = (reason: unknown): object => {
+  const failed = (reason: unknown): BatchResult => {
     if (!(reason instanceof NodeError)) defect(reason);
     const body = errorBody(reason, httpAddress);
     return { status: ERROR_TABLE[body.code].httpStatus, ...body };
   };
   /** The last operation on each key. */
-  const last = new Map<string, Promise<object>>();
-  const results: Promise<object>[] = [];
+  const last = new Map<string, Promise<BatchResult>>();
+  const results: Promise<BatchResult>[] = [];
   for (const operation of batch) {
     const name = Buffer.from(operation.key).toString('latin1');
     const before = last.get(name);
@@ -83,10 +103,13 @@ export const runAtomicBatch = async (
   { operations }: BatchContext,
   deadlineMs: number,
   signal: AbortSignal,
-): Promise<object[]> => {
+): Promise<BatchResult[]> => {
   const read = batch.findIndex(({ kind }) => kind === 'get');
   if (read >= 0)
-    throw new NodeError('INVALID_ARGUMENT', `Operation ${read} is a get: an atomic batch may contain only writes`);
+    throw new NodeError(
+      'INVALID_ARGUMENT',
+      `Operation ${read} is a get, but a batch with writes is atomic, and may contain only writes. For independent operations, pass atomic=false. To read and write atomically, use /txn`,
+    );
   const writes = batch as readonly SingleWrite[];
   const written = await operations.writeAtomically(writes, deadlineMs, signal);
   return writes.map(({ kind }, at) => ({ status: writtenStatus(written[at]!), ...writtenBody(kind, written[at]!) }));

@@ -13,11 +13,17 @@ export const jsonName = (name: string): string =>
 
 const SHOWN_LENGTH_MAX = 40;
 
-/** The start of a value, as JSON. */
+/** The type of a JSON value that may be or contain a key or a stored value, which no message quotes. */
+export const kindOf = (value: unknown): string => {
+  if (value === null) return 'null';
+  if (typeof value !== 'object') return `a ${typeof value}`;
+  return Array.isArray(value) ? 'an array' : 'an object';
+};
+
+/** The start of a parameter's value, as JSON. */
 export const shown = (value: unknown): string => {
-  // Every value takes at least one character, so later ones cannot appear. Omitting them also bounds the recursion.
-  let count = 0;
-  const text = JSON.stringify(value, (_, child: unknown) => (count++ > SHOWN_LENGTH_MAX ? undefined : child));
+  if (typeof value === 'object') return kindOf(value);
+  const text = JSON.stringify(value);
   return text.length > SHOWN_LENGTH_MAX ? `${text.slice(0, SHOWN_LENGTH_MAX)}…` : text;
 };
 
@@ -48,8 +54,9 @@ const parseJson = (text: string, subject: string): unknown => {
     return JSON.parse(text);
   } catch (cause) {
     const { message } = cause as Error;
-    const reason = text.trim() === '' ? 'it is empty' : message + adviceFor(text, message);
-    throw new NodeError('INVALID_ARGUMENT', `${subject} is not JSON: ${reason}`, { cause });
+    // V8 may quote the text around the error, which has keys and values.
+    const problem = message.replace(/(, )?(\.\.\.)?".* is not valid JSON$/s, '') || 'Unexpected text';
+    throw invalid(`${subject} is not JSON: ${text.trim() === '' ? 'it is empty' : problem + adviceFor(text, message)}`);
   }
 };
 
@@ -116,7 +123,7 @@ export const fieldsOf = (given: object): Fields => {
 
 /** The fields of an object that may have only those in `allowed`. */
 export const knownFields = (given: unknown, allowed: readonly string[]): Fields => {
-  if (!isObject(given)) throw invalid(`${shown(given)} must be an object with the fields ${allowed.join(', ')}`);
+  if (!isObject(given)) throw invalid(`${kindOf(given)} must be an object with the fields ${allowed.join(', ')}`);
   const fields = fieldsOf(given);
   const unknown = [...fields.keys()].find((name) => !allowed.includes(name));
   if (unknown !== undefined) throw invalid(`Unknown field '${excerpt(unknown)}': ${allowedNames(unknown, allowed)}`);
@@ -126,7 +133,7 @@ export const knownFields = (given: unknown, allowed: readonly string[]): Fields 
 /** Converts the elements of an array, and adds their position to errors. A missing or null array is empty. */
 export const listOf = <T>(fields: Fields, name: string, lengthMax: number, convert: (given: unknown) => T): T[] => {
   const list = fields.get(name) ?? [];
-  if (!Array.isArray(list)) throw invalid(`${name} is ${shown(list)}: must be an array`);
+  if (!Array.isArray(list)) throw invalid(`${name} is ${kindOf(list)}: must be an array`);
   if (list.length > lengthMax) throw invalid(`${name} has ${list.length} elements: the limit is ${lengthMax}`);
   return list.map((given, at) => {
     try {
@@ -154,12 +161,14 @@ export const bytesOf = (fields: Fields, name: string): Uint8Array => {
   if (text === undefined && base64 === undefined) throw invalid(`${name} or ${name}Base64 is required`);
   if (text !== undefined) {
     if (typeof text === 'string' && !/\p{Surrogate}/u.test(text)) return new Uint8Array(Buffer.from(text));
-    throw invalid(`${name} is ${shown(text)}: must be a string of valid Unicode`);
+    throw invalid(
+      `${name} ${typeof text === 'string' ? 'has a lone surrogate' : `is ${kindOf(text)}`}: must be a string of valid Unicode`,
+    );
   }
   if (typeof base64 === 'string' && /^[\w+/-]*={0,2}$/.test(base64) && base64.replace(/=+$/, '').length % 4 !== 1) {
     return new Uint8Array(Buffer.from(base64, 'base64'));
   }
-  throw invalid(`${name}Base64 is ${shown(base64)}: must be base64`);
+  throw invalid(`${name}Base64 must be a string of base64`);
 };
 
 /** Refuses the empty prefix, which would select all keys. */

@@ -12,7 +12,7 @@ import type { Version } from '../../domain/kv/version.js';
 import { NodeError } from '../../domain/node-error.js';
 import type { SingleWrite, Written } from '../requests/single-operation.js';
 import { parseBatch } from './batch-body.js';
-import { runAtomicBatch, runBatch, writtenBody, writtenStatus } from './batch-route.js';
+import { batchFailure, runAtomicBatch, runBatch, writtenBody, writtenStatus } from './batch-route.js';
 import { deletePrefix } from './delete-prefix-route.js';
 import { refuseBody, refuseIgnoredHeaders } from './ignored-input.js';
 import { decodeKeyPath } from './key-path.js';
@@ -161,9 +161,10 @@ export class KvRoutes {
 
   async #batch(response: ServerResponse, search: string): Promise<void> {
     const query = parseQuery(search, KEYS_ROUTE.POST);
-    const isAtomic = choiceParameter('atomic', query.get('atomic'), ['true', 'false'], 'false') === 'true';
     const batch = parseBatch(await readJsonBody(response, 'batch', this.#context));
-    if (batch.some(({ kind }) => kind !== 'get'))
+    const hasWrites = batch.some(({ kind }) => kind !== 'get');
+    const isAtomic = choiceParameter('atomic', query.get('atomic'), ['true', 'false'], `${hasWrites}`) === 'true';
+    if (hasWrites)
       refuseIgnoredHeaders(
         response.req,
         'A batch takes neither If-Match nor If-None-Match: give each write its condition',
@@ -172,10 +173,15 @@ export class KvRoutes {
     const deadlineMs = this.#context.operations.deadline(TIMEOUT_MS);
     const { account } = this.#context;
     await account.operations.acquire(batch.length, deadlineMs);
-    const results = await run(batch, this.#context, deadlineMs, disconnectSignal(response));
-    account.operations.add(-batch.length);
-    const body = Buffer.from(`[${results.map((result) => JSON.stringify(result)).join(',\n')}]\n`);
-    sendBytes(response, 200, body, JSON_TYPE);
+    const results = await run(batch, this.#context, deadlineMs, disconnectSignal(response)).finally(() =>
+      account.operations.add(-batch.length),
+    );
+    const failure = batchFailure(results);
+    const text = failure
+      ? JSON.stringify(failure.body)
+      : `[${results.map((each) => JSON.stringify(each)).join(',\n')}]`;
+    const body = Buffer.from(`${text}\n`);
+    sendBytes(response, failure?.status ?? 200, body, JSON_TYPE);
     account.keepResponse(body.length);
   }
 

@@ -1,7 +1,5 @@
 // The JSON of transaction results and watch batches, shared by the REST API and the CLI. The parameters accept the
 // results of both the node and the SDK.
-import { displayKey } from '../../domain/display-text.js';
-import { excerpt } from '../../domain/excerpt.js';
 import type { KeyRange } from '../../domain/kv/scan-range.js';
 import type { Txn, TxnFailure, TxnWrite } from '../../domain/kv/txn.js';
 import type { Version } from '../../domain/kv/version.js';
@@ -30,7 +28,8 @@ export interface Committed {
 }
 
 interface Batch extends Omit<ChangeBatch, 'changes' | 'cursor' | 'resume'> {
-  readonly changes: readonly (Versioned & Pick<Change, 'kind' | 'key'> & { readonly value?: Uint8Array })[];
+  readonly changes: readonly (Versioned &
+    Pick<Change, 'kind' | 'key'> & { readonly value?: Uint8Array; readonly expired?: true })[];
   readonly cursor: string | undefined;
   readonly resume?: string | undefined;
 }
@@ -75,7 +74,7 @@ const failedCondition = (txn: Txn, { reason, index, current }: Rejection): [stri
   const list = reason === 'check' ? 'checks' : 'writes';
   const { key } = txn[list][index]!;
   const cause = reason === 'bounds' ? 'would end below min or above max' : stateText(current);
-  return [`${list}[${index}] failed: the key ${excerpt(displayKey(key))} ${cause}`, bytesField('key', key)];
+  return [`${list}[${index}] failed: the key ${cause}`, bytesField('key', key)];
 };
 
 export const rejectedJson = (txn: Txn, rejection: Rejection) => {
@@ -97,7 +96,8 @@ export const writeBatchJson = (out: EntryWriter, batch: Batch): EntryWriter => {
   out.ascii('{"changes":[');
   let opening = '{"kind":"';
   for (const change of changes) {
-    out.ascii(opening).ascii(change.kind).ascii('",');
+    const isExpiry = change.kind === 'expire' || change.expired;
+    out.ascii(opening).ascii(isExpiry ? 'delete","expired":true,' : `${change.kind}",`);
     out.fields(change, change.kind === 'put').ascii('}');
     opening = ',{"kind":"';
   }

@@ -44,7 +44,7 @@ export const TXN_ROUTES = {
 
 /** `/watch`: server-sent events. A POST has the parameters in its body. */
 export const WATCH_ROUTE = {
-  GET: ['key', 'prefix', 'initial', 'expiries', 'partial', 'cursor', 'progress_interval_ms'],
+  GET: ['key', 'prefix', 'initial', 'partial', 'cursor', 'progress_interval_ms'],
   POST: [],
 } as const satisfies Methods;
 

@@ -12,7 +12,6 @@ import { keyProblem, viewFreshnessProblem } from '../../core/requests/validation
 import { coveredRange } from '../../core/scan/covered-range.js';
 import { decodeToken, encodeToken, NO_TOKEN, rangeOf } from '../../core/scan/scan-range.js';
 import { isSnapshotLoss } from '../../core/service/view-dispatcher.js';
-import { displayKey } from '../../domain/display-text.js';
 import { NodeError } from '../../domain/node-error.js';
 import type { ScanPage, ScanQuery } from '../../ports/kv.js';
 import type { SingleOperations } from '../requests/single-operation.js';
@@ -192,8 +191,7 @@ const explainLoss = (error: unknown, { token, countOnly }: ScanQuery): never => 
   const isLaterPage = token.length > 0 && !countOnly;
   if (!isSnapshotLoss(error) || (!isLaterPage && error.code !== 'COMPACTED')) throw error;
   const advice = isLaterPage
-    ? `The scan's last key was ${displayKey(decodeToken(token))}. To continue in current data, pass it as after, ` +
-      'with snapshot=false and without view.'
+    ? 'To continue in current data, pass the last key that you have received as after, with snapshot=false and without view.'
     : 'To read current data instead, pass snapshot=false.';
   const { code, message, retryAfterMs } = error;
   throw new NodeError(code, `${message} ${advice}`, { cause: error, retryAfterMs });

@@ -19,6 +19,7 @@ import {
   durationOf,
   type Fields,
   isObject,
+  kindOf,
   knownFields,
   listOf,
   nonEmptyPrefix,
@@ -82,7 +83,7 @@ const expiryOf = (fields: Fields): { ttlMs: number; keepTtl?: true } => {
 };
 
 const toWrite = (given: unknown): TxnWrite => {
-  if (!isObject(given)) throw invalid(`${shown(given)} must be an object, such as {"type":"delete","key":"a"}`);
+  if (!isObject(given)) throw invalid(`${kindOf(given)} must be an object, such as {"type":"delete","key":"a"}`);
   if (!('type' in given)) throw invalid(`type is missing: allowed are ${WRITE_TYPES.join(', ')}`);
   const kind = choiceParameter(
     'type',

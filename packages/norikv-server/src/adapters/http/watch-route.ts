@@ -26,7 +26,7 @@ import { writeBatchJson } from './result-json.js';
 import { type RouteContext, readJsonBody, sendFailure, TIMEOUT_MS } from './route-context.js';
 import { WATCH_ROUTE } from './routes.js';
 
-const FIELDS = ['keys', 'prefixes', 'initial', 'expiries', 'partial', 'cursor', 'progressIntervalMs'];
+const FIELDS = ['keys', 'prefixes', 'initial', 'partial', 'cursor', 'progressIntervalMs'];
 
 const HEADERS = {
   'content-type': 'text/event-stream',
@@ -175,7 +175,12 @@ const readQuery = async (response: ServerResponse, search: string, context: Rout
   const query = method === 'POST' ? watchOfBody(await readJsonBody(response, 'watch', context)) : watchOfQuery(search);
   // In the protocol, the empty prefix stands for all keys.
   const prefixes = query.keys.length + query.prefixes.length === 0 ? [new Uint8Array(0)] : query.prefixes;
-  return { ...query, prefixes, cursor: (headers['last-event-id'] as string | undefined) || query.cursor };
+  return {
+    ...query,
+    prefixes,
+    expiries: true,
+    cursor: (headers['last-event-id'] as string | undefined) || query.cursor,
+  };
 };
 
 /** An empty cursor needs `initial`, since starting at the present would skip the changes after a lost cursor. */
@@ -194,7 +199,6 @@ const watchOfQuery = (search: string): WatchQuery => {
     keys: bytesParameters(search, 'key'),
     prefixes: bytesParameters(search, 'prefix'),
     initial,
-    expiries: flag('expiries'),
     partial: flag('partial'),
     cursor: toCursor(query.get('cursor'), initial),
     progressIntervalMs: durationParameter('progress_interval_ms', query.get('progress_interval_ms'), standard),
@@ -221,7 +225,6 @@ const watchOfBody = (body: Uint8Array): WatchQuery => {
     keys: selection('keys', (given) => bytesElement(given, 'key')),
     prefixes: selection('prefixes', (given) => nonEmptyPrefix(bytesElement(given, 'prefix'))),
     initial,
-    expiries: flag('expiries'),
     partial: flag('partial'),
     cursor: toCursor(cursor, initial),
     progressIntervalMs: durationOf(fields, 'progressIntervalMs'),

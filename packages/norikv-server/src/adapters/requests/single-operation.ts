@@ -5,7 +5,13 @@ import { batchNeedsTxn, batchTxn, OPERATION_KIND, type OperationKind } from 'nor
 import type { Account } from '../../core/admission/account.js';
 import { AdmittedGet } from '../../core/admission/admitted-get.js';
 import { admitScan, admitTxn } from '../../core/admission/admitted-reads.js';
-import { conditionFailed, keyProblem, operationProblem, viewFreshnessProblem } from '../../core/requests/validation.js';
+import {
+  conditionFailed,
+  keptTtlOfAbsentKey,
+  keyProblem,
+  operationProblem,
+  viewFreshnessProblem,
+} from '../../core/requests/validation.js';
 import type { Holder } from '../../domain/holders.js';
 import { isLongPoll, type Txn, type TxnResult } from '../../domain/kv/txn.js';
 import type { TxnMessage } from '../../domain/kv/txn-message.js';
@@ -311,7 +317,8 @@ export class SingleOperations {
     if (batch.problem !== undefined) throw new NodeError('INVALID_ARGUMENT', `${batch.problem}.`);
     const result = await this.txn(batch.txn, writes[0]!.identity, deadlineMs, disconnect);
     if (result.ok) return batch.resultsOf(result).map(({ version, deleted = true }) => ({ version, existed: deleted }));
-    const at = batch.checked[result.index]!;
+    const at = batch.failedAt(result);
+    if (result.reason === 'absent') throw keptTtlOfAbsentKey(at, writes.length);
     throw conditionFailed(writes[at]!.ifAbsent === true, result.current, at, writes.length);
   }
 

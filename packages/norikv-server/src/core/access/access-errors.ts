@@ -1,10 +1,6 @@
-// The errors of access control. None of them repeats a token. A denial names the key to the caller who sent it, so
-// its message must not be logged.
+// The errors of access control. None of them repeats a token or a key.
 
-import { displayKey } from '../../domain/display-text.js';
-import type { KeyRange } from '../../domain/kv/scan-range.js';
 import { NodeError } from '../../domain/node-error.js';
-import { compareKeys, prefixEnd } from '../scan/scan-range.js';
 
 const RETRY_AFTER_MS = 200;
 
@@ -56,35 +52,15 @@ export const UNCLASSIFIED = new NodeError('PERMISSION_DENIED', 'The method has n
 /** What a user can lack. */
 export type Permission = 'read' | 'write' | 'scan' | 'delete' | 'watch' | 'view' | 'admin';
 
-/** What a request names and the user has no grant for: a key, a prefix, or a range. */
-export type Denied = Uint8Array | KeyRange;
-
-/** A request is denied before its sizes are checked, and a frame may have thousands of denials. */
-const SHOWN_BYTES_MAX = 80;
-
-const shown = (key: Uint8Array): string => {
-  const text = displayKey(key.subarray(0, SHOWN_BYTES_MAX));
-  return (text.startsWith("$'") ? text : `"${text}"`) + (key.length > SHOWN_BYTES_MAX ? '…' : '');
+const SUBJECTS: Partial<Record<Permission, string>> = {
+  scan: 'this range',
+  delete: 'this range',
+  watch: 'all of these keys and prefixes',
 };
 
-const rangeText = ({ start, end }: KeyRange): string => {
-  if (start.length === 0) return end.length === 0 ? 'all keys' : `the keys before ${shown(end)}`;
-  if (end.length === 0) return `the keys from ${shown(start)} on`;
-  const after = prefixEnd(start);
-  if (after !== undefined && compareKeys(after, end) === 0) return `the prefix ${shown(start)}`;
-  return `the keys from ${shown(start)} to ${shown(end)}`;
-};
-
-const deniedText = (permission: Permission, denied: Denied | undefined): string => {
-  if (denied === undefined) return 'these keys';
-  if ('start' in denied) return rangeText(denied);
-  if (permission !== 'watch') return `the key ${shown(denied)}`;
-  return denied.length === 0 ? 'all keys' : `the key or prefix ${shown(denied)}`;
-};
-
-const lacking = (name: string, permission: Permission, operation: string, denied: Denied | undefined): string => {
+const lacking = (name: string, permission: Permission, operation: string, position: string | undefined): string => {
   const grant = `An admin can allow it with: norikv user grant ${name}`;
-  const what = deniedText(permission, denied);
+  const what = (SUBJECTS[permission] ?? 'this key') + (position === undefined ? '' : ` (${position})`);
   switch (permission) {
     case 'read':
     case 'watch':
@@ -102,5 +78,11 @@ const lacking = (name: string, permission: Permission, operation: string, denied
   }
 };
 
-export const permissionDenied = (name: string, permission: Permission, operation: string, denied?: Denied): NodeError =>
-  new NodeError('PERMISSION_DENIED', `The user ${name} ${lacking(name, permission, operation, denied)}`);
+/** @param position of the key in a request that has several, such as `write 2` */
+export const permissionDenied = (
+  name: string,
+  permission: Permission,
+  operation: string,
+  position?: string,
+): NodeError =>
+  new NodeError('PERMISSION_DENIED', `The user ${name} ${lacking(name, permission, operation, position)}`);

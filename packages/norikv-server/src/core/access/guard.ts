@@ -5,7 +5,6 @@ import type { Requester } from '../../ports/activity.js';
 import type { UserDirectory } from '../../ports/users.js';
 import type { ActivitySampler } from '../activity/activity-sampler.js';
 import {
-  type Denied,
   DROPPED_TOKEN,
   type Permission,
   permissionDenied,
@@ -98,19 +97,19 @@ export class Guard {
   }
 
   /** Records that the principal lacks a permission. Returns the error, unless the mode lets the call proceed. */
-  deny(permission: Permission, operation: string, mode = this.#policy.mode, denied?: Denied): NodeError | undefined {
+  deny(permission: Permission, operation: string, mode = this.#policy.mode, position?: string): NodeError | undefined {
     if (mode === 'off') return undefined;
     const { principal } = this;
     const reason = principal === undefined ? 'unauthenticated' : 'permission_denied';
     this.#policy.audit.denied(principal, this.#origin, operation, reason, mode === 'require');
     if (mode === 'permissive') return undefined;
     if (principal === undefined) return DROPPED_TOKEN;
-    return permissionDenied(principal.name, permission, operation, denied);
+    return permissionDenied(principal.name, permission, operation, position);
   }
 
-  /** {@link Guard.deny} for a missing grant. Only the error names the keys, and the audit log does not. */
-  denyKeys(permission: Permission, operation: string, denied: Denied | undefined): NodeError | undefined {
-    return this.deny(permission, operation, this.#policy.mode, denied);
+  /** {@link Guard.deny} for one of several keys. @param position such as `write 2` */
+  denyAt(permission: Permission, operation: string, position: string): NodeError | undefined {
+    return this.deny(permission, operation, this.#policy.mode, position);
   }
 
   /**

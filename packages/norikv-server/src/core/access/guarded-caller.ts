@@ -72,7 +72,7 @@ class GuardedNode implements KvNode {
   ): void {
     const guard = this.#guard;
     if (guard.sampler.running !== undefined) this.#sample('reads', key);
-    const error = guard.isOff || guard.principal?.grants.canRead(key) ? undefined : guard.denyKeys('read', 'get', key);
+    const error = guard.isOff || guard.principal?.grants.canRead(key) ? undefined : guard.deny('read', 'get');
     if (error === undefined) this.#operations.get(key, consistency, deadlineMs, sink, tag, maxStalenessMs, trace);
     else sink.failed(tag, error);
   }
@@ -110,7 +110,10 @@ class GuardedNode implements KvNode {
     const grants = this.#guard.principal?.grants;
     for (let i = 0; i < operations.length; i++) {
       const { kind, key } = operations[i]!;
-      if (!grants?.canWrite(key)) return this.#guard.denyKeys('write', kind, key);
+      if (grants?.canWrite(key)) continue;
+      return operations.length > 1
+        ? this.#guard.denyAt('write', kind, `operation ${i}`)
+        : this.#guard.deny('write', kind);
     }
     return undefined;
   }
@@ -128,16 +131,19 @@ class GuardedNode implements KvNode {
   #txnError(txn: TxnMessage): NodeError | undefined {
     const { checks, reads, writes, unchanged, openView, closeView } = txn;
     const grants = this.#guard.principal?.grants;
-    for (const { key } of writes) if (!grants?.canWrite(key)) return this.#guard.denyKeys('write', 'txn', key);
-    for (const { key } of checks) if (!grants?.canRead(key)) return this.#guard.denyKeys('read', 'txn', key);
-    for (const key of reads) if (!grants?.canRead(key)) return this.#guard.denyKeys('read', 'txn', key);
+    const write = writes.findIndex(({ key }) => !grants?.canWrite(key));
+    if (write >= 0) return this.#guard.denyAt('write', 'txn', `write ${write}`);
+    const check = checks.findIndex(({ key }) => !grants?.canRead(key));
+    if (check >= 0) return this.#guard.denyAt('read', 'txn', `check ${check}`);
+    const read = reads.findIndex((key) => !grants?.canRead(key));
+    if (read >= 0) return this.#guard.denyAt('read', 'txn', `read ${read}`);
     if (grants === undefined) return this.#guard.deny('read', 'txn');
     // A view pins disk space, which a token for monitoring must not cause.
     // Views are not signed, so using one needs a grant too. Closing one only frees space.
     if (grants.isEmpty && (openView !== undefined || (usesView(txn) && !closeView)))
       return this.#guard.deny('view', 'txn');
     if (unchanged === undefined) return undefined;
-    for (const range of unchanged) if (!grants.canReadRange(range)) return this.#guard.denyKeys('scan', 'txn', range);
+    for (const range of unchanged) if (!grants.canReadRange(range)) return this.#guard.deny('scan', 'txn');
     return undefined;
   }
 
@@ -156,7 +162,7 @@ class GuardedNode implements KvNode {
   }
 
   #denyScan(need: 'scan' | 'delete', range: KeyRange): NodeError | undefined {
-    if (!isEmptyRange(range)) return this.#guard.denyKeys(need, need, range);
+    if (!isEmptyRange(range)) return this.#guard.deny(need, need);
     return this.#guard.deny(need === 'scan' ? 'view' : need, need);
   }
 

@@ -7,8 +7,7 @@ import type { Guard } from './guard.js';
 /** A grant covers all keys with a prefix exactly if it covers the prefix as a key. */
 const watchError = (guard: Guard, ranges: readonly Uint8Array[]): NodeError | undefined => {
   const grants = guard.principal?.grants;
-  const denied = ranges.find((each) => !grants?.canRead(each));
-  return grants && denied === undefined ? undefined : guard.denyKeys('watch', 'watch', denied);
+  return grants && ranges.every((each) => grants.canRead(each)) ? undefined : guard.deny('watch', 'watch');
 };
 
 /** Opens a watch that ends as soon as its token, or a grant that it needs, is revoked. @throws NodeError */

@@ -6,7 +6,7 @@ import { changesOf } from '../../domain/watch/changes-of.js';
 import { decodeEffectRecord, type EffectRecord, encodeEffectRecord } from '../../domain/watch/effect-record.js';
 import { type KeyRanges, keyBytes, NO_RANGES } from '../../domain/watch/key-ranges.js';
 import type { LogEntry } from '../../ports/backup.js';
-import type { ChangeHistory, ChangeListener, EntryChanges } from '../../ports/change-history.js';
+import type { Barrier, ChangeHistory, ChangeListener, EntryChanges } from '../../ports/change-history.js';
 import type { EffectStorage } from '../../ports/effect-storage.js';
 import type { LogHistory, LogPin } from '../../ports/log-history.js';
 import type { Logger } from '../../ports/logger.js';
@@ -95,16 +95,14 @@ export class ReplicaChanges implements ChangeHistory, EffectSink {
   async barrier(
     group: GroupId,
     deadlineMs: number,
-    withExpiries = false,
     ranges: KeyRanges = NO_RANGES,
     withCopies = false,
-  ): Promise<TimedPosition> {
+  ): Promise<Barrier> {
     const { groups, expiries } = this.#deps;
     const isActive = (): boolean => {
       const machine = groups.settledMachine(group);
       // Each activation includes the ones below.
-      if (withCopies) return machine?.logsCopies === true;
-      return withExpiries ? machine?.expiriesSince !== undefined : machine?.recordsEffects === true;
+      return withCopies ? machine?.logsCopies === true : machine?.expiriesSince !== undefined;
     };
     await groups.reads.barrier(group);
     if (!isActive()) {
@@ -113,11 +111,15 @@ export class ReplicaChanges implements ChangeHistory, EffectSink {
       if (error !== undefined) throw error;
     }
     // A transaction is acknowledged before its participants have applied their parts. Any part can delay an expiry.
-    const parts = [...(groups.settledMachine(group)?.txns.parts.values() ?? [])];
-    const awaited = parts.filter((part) => (withExpiries || part.writes.length > 0) && locksKeyOf(part, ranges));
+    const lockers = (): PreparedPart[] =>
+      [...(groups.settledMachine(group)?.txns.parts.values() ?? [])].filter((part) => locksKeyOf(part, ranges));
+    const parts = lockers();
+    const awaited = parts.filter((part) => !groups.waits.lockers.isOverdue(part, groups.reads.groupNowMs(group)));
     if (awaited.length > 0) await groups.waits.untilResolved(group, awaited, RESOLVE_WAIT_MS);
-    if (withExpiries) await expiries.untilSwept(group);
-    if (isActive()) return this.applied(group)!;
+    await expiries.untilSwept(group);
+    const lastIndex = parts.at(-1)?.index ?? 0;
+    const hasUnresolvedParts = lockers().some(({ index, writes }) => index <= lastIndex && writes.length > 0);
+    if (isActive()) return { position: this.applied(group)!, hasUnresolvedParts };
     const message = `The leader of Raft group ${group} does not record changes yet. Retry shortly.`;
     throw new NodeError('UNAVAILABLE', message, { retryAfterMs: RETRY_AFTER_MS });
   }

@@ -9,7 +9,7 @@ import { sleepUnref } from '../time/waiting.js';
 import { DueKeys, type DueKeysContext } from './due-keys.js';
 import { Sweeper, type SweeperContext } from './sweeper.js';
 
-/** Watches with expiries are not synced while a group's sweeps are further behind. */
+/** Watches are not synced while a group's sweeps are further behind. */
 const LATE_MS = 1_000;
 /** Per second. A few renewals do not slow a backlog. */
 const BUSY_WRITES_MIN = 20;

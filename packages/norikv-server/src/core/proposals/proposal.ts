@@ -6,6 +6,7 @@
 import type { Outcome } from '../../domain/dedup/outcome.js';
 import type { Holder } from '../../domain/holders.js';
 import { type Command, NO_OPERATIONS, type Sweep } from '../../domain/kv/command.js';
+import { withPresenceChecks } from '../../domain/kv/keep-ttl.js';
 import { type Txn, type TxnResult, txnBytes } from '../../domain/kv/txn.js';
 import { NodeError } from '../../domain/node-error.js';
 import type { DecideStep, ForgetStep, PrepareStep, ResolveStep } from '../../domain/txn/step.js';
@@ -151,7 +152,8 @@ export const txnProposal = (
   resolve: (result: TxnResult) => void,
   fail: (error: NodeError) => void,
 ): TxnProposal => {
-  const { txn, identity, deadlineMs, trace } = request;
+  const { identity, deadlineMs, trace } = request;
+  const txn = withPresenceChecks(request.txn);
   const onOutcome = (outcome: Outcome): void => {
     const result = resultOfOutcome(txn, outcome);
     if (result instanceof NodeError) fail(result);

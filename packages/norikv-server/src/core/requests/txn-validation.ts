@@ -2,6 +2,7 @@ import { LIMITS } from 'norikv-protocol';
 import type { ShardId } from '../../domain/cluster/groups.js';
 import { keyText } from '../../domain/codec/byte-text.js';
 import { isInt64 } from '../../domain/kv/counter.js';
+import { withPresenceChecks } from '../../domain/kv/keep-ttl.js';
 import { claimOf, keepsTtl, type Txn, type TxnCheck, type TxnWrite, txnBytes } from '../../domain/kv/txn.js';
 import type { NodeError } from '../../domain/node-error.js';
 import type { Router } from './router.js';
@@ -78,7 +79,7 @@ export const txnProblem = (txn: Txn): NodeError | undefined => {
     duplicateProblem(writes) ??
     lockProblem(txn);
   if (problem !== undefined) return problem;
-  const bytes = txnBytes(txn);
+  const bytes = txnBytes(withPresenceChecks(txn));
   if (bytes <= LIMITS.requestBytesMax) return undefined;
   return invalid(`The transaction has ${bytes} bytes; the limit is ${LIMITS.requestBytesMax}.`);
 };

@@ -1,5 +1,5 @@
 // Request validation. Each function returns an `INVALID_ARGUMENT` error, or undefined if its argument is valid.
-import { LIMITS } from 'norikv-protocol';
+import { KEEP_TTL_OF_ABSENT_KEY, LIMITS } from 'norikv-protocol';
 import type { WriteIdentity, WriteOperation } from '../../domain/kv/operation.js';
 import type { Version } from '../../domain/kv/version.js';
 import { NodeError } from '../../domain/node-error.js';
@@ -19,6 +19,13 @@ export const conditionFailed = (
   const state = current === undefined ? 'does not exist' : 'has a different version';
   return new NodeError('VERSION_MISMATCH', `The key ${state}${where}.`, { current });
 };
+
+/** For a put that keeps the TTL, at this position of its batch. */
+export const keptTtlOfAbsentKey = (at: number, count: number): NodeError =>
+  new NodeError(
+    'VERSION_MISMATCH',
+    `${KEEP_TTL_OF_ABSENT_KEY}${count === 1 ? '' : ` (operation ${at} of the batch)`}.`,
+  );
 
 export const crossShard = (): NodeError =>
   new NodeError(

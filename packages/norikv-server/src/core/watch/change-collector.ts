@@ -52,15 +52,13 @@ export class ChangeCollector {
     selected: ChangedEntry[],
   ): TimedPosition {
     if (end.index < after.index) return after;
-    const { ranges, expiries, parts } = this.#filter;
+    const { ranges, parts } = this.#filter;
     const merge = this.#merge;
     const first = offsetAfter(entries, after.index);
     const before = (at: number): TimedPosition => (at === first ? after : positionOf(entries[at - 1]!));
     for (let at = first; at < entries.length; at++) {
       const entry = entries[at]!;
-      let changes = entry.changes.filter(
-        ({ kind, key, part }) => (expiries || kind !== 'expire') && (parts || !part?.isCopy) && ranges.has(key),
-      );
+      let changes = entry.changes.filter(({ key, part }) => (parts || !part?.isCopy) && ranges.has(key));
       const previous = parts && changes.some(hasPart) ? (entry.previous ?? before(at)) : undefined;
       if (merge !== undefined && previous !== undefined) {
         // Another group may wait for a prepare that precedes this entry, and that has no changes of its own.

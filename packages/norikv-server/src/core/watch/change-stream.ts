@@ -1,4 +1,4 @@
-import type { Clock } from 'nori-io';
+import type { Clock, TimerHandle } from 'nori-io';
 import { type GroupId, groupIndexOf } from '../../domain/cluster/groups.js';
 import type { Holder } from '../../domain/holders.js';
 import type { TimedPosition } from '../../domain/kv/timed-position.js';
@@ -14,6 +14,8 @@ import type { QueuedReader, ReplicaClient } from './replica-client.js';
 import type { ResponseBudget } from './response-budget.js';
 
 const RETRY_DELAY_MS = 100;
+/** How often a group with unresolved parts is confirmed again. */
+const RECONFIRM_MS = 250;
 /** A follower that fails so often counts as lacking the history. */
 const FOLLOWER_ATTEMPTS_MAX = 5;
 /** A merge enlarges only a read of at least this share of its groups. */
@@ -58,6 +60,9 @@ export const compacted = (why: string): NodeError =>
  *    the leader has last reported, and otherwise from the leader. If that lacks the history, it asks the others.
  * 3. It then reads the live tail. It returns to step 2 if it falls behind, and to step 1 if the group is unreachable.
  *
+ * A transaction is acknowledged before its participants have written their keys. If a failure delays such a part beyond
+ * the barrier, the stream continues, but counts as stale. It repeats step 1 until the leader reports no such part.
+ *
  * With `parts`, the stream follows all groups, and a {@link PartMerge} lets an entry of one wait for another.
  *
  * Invariants:
@@ -66,7 +71,6 @@ export const compacted = (why: string): NodeError =>
  */
 export class ChangeStream implements Subscriber, QueuedReader {
   readonly ranges: KeyRanges;
-  readonly expiries: boolean;
   readonly parts: boolean;
   readonly groups: readonly GroupId[];
   readonly holder: Holder;
@@ -78,6 +82,9 @@ export class ChangeStream implements Subscriber, QueuedReader {
   readonly #owner: { onWake(): void };
   /** By offset in `groups`. Undefined instead of empty, which saves an idle watch the memory. */
   #catchUps: Map<number, CatchUp> | undefined;
+  /** The offsets of the groups whose latest confirmation has reported unresolved parts. Undefined instead of empty. */
+  #unresolved: Set<number> | undefined;
+  #reconfirmation: TimerHandle | undefined;
   /** With `parts`, once every group has a position. */
   #merge: PartMerge | undefined;
   /** The group that is read first, so that a busy one cannot starve the others. */
@@ -88,14 +95,13 @@ export class ChangeStream implements Subscriber, QueuedReader {
   constructor(
     context: StreamContext,
     owner: { onWake(): void },
-    { ranges, expiries, parts, groups, holder }: Omit<Subscriber, 'wake'> & Pick<QueuedReader, 'holder'>,
+    { ranges, parts, groups, holder }: Omit<Subscriber, 'wake'> & Pick<QueuedReader, 'holder'>,
     positions: readonly (TimedPosition | undefined)[] | undefined,
     starts?: readonly number[],
   ) {
     this.#context = context;
     this.#owner = owner;
     this.ranges = ranges;
-    this.expiries = expiries;
     this.parts = parts;
     this.groups = groups;
     this.holder = holder;
@@ -127,15 +133,15 @@ export class ChangeStream implements Subscriber, QueuedReader {
   checkLag(): Lag {
     const { tail, clock } = this.#context;
     const nowMs = clock.monotonic();
-    let lag: Lag = this.#hasMore ? 'backlog' : 'none';
+    let lag: Lag = this.#unresolved ? 'stale' : this.#hasMore ? 'backlog' : 'none';
     for (let at = 0; at < this.groups.length && lag !== 'stale'; at++) {
       const group = this.groups[at]!;
       const index = this.positions[at]?.index ?? -1;
       const own = this.#catchUps?.get(at)?.progress;
       const followed = tail.followed.get(group);
-      if (isFresh(own, index, this.expiries, nowMs)) {
+      if (isFresh(own, index, nowMs)) {
         if (index < (tail.windows.get(group)?.start.index ?? 0)) lag = 'backlog';
-      } else if (!isFresh(followed && this.#reached(at, followed.reached), index, this.expiries, nowMs)) lag = 'stale';
+      } else if (!isFresh(followed && this.#reached(at, followed.reached), index, nowMs)) lag = 'stale';
       else if (followed?.hasBacklog || index < (own?.index ?? 0)) lag = 'backlog';
     }
     if (lag !== 'none') tail.awaitProgress(this);
@@ -258,6 +264,7 @@ export class ChangeStream implements Subscriber, QueuedReader {
     this.#context.tail.unsubscribe(this);
     for (const catchUp of this.#catchUps?.values() ?? []) this.#dropFetched(catchUp);
     this.#catchUps = undefined;
+    this.#reconfirmation?.cancel();
   }
 
   /** A read in flight for the previous state of the group is ignored. */
@@ -311,7 +318,7 @@ export class ChangeStream implements Subscriber, QueuedReader {
     // The responses of all groups may wait in a merge, so each gets only its share.
     const share = this.parts ? due.length / this.groups.length : 1;
     const bytesMax = Math.ceil(share * budget.bytesMax(this.holder));
-    const request = { waitMs: 0, bytesMax, ranges, expiries: this.expiries, parts: this.parts, groups };
+    const request = { waitMs: 0, bytesMax, ranges, parts: this.parts, groups };
     const read = client.read(nodeId, request, readsChanges && budget.isAmple && share >= LARGE_READ_SHARE);
     const results = await read.catch(() => []);
     const byGroup = new Map(results.map((result) => [result.group, result]));
@@ -337,6 +344,23 @@ export class ChangeStream implements Subscriber, QueuedReader {
     clock.setTimer(RETRY_DELAY_MS, retry, { unref: true });
   }
 
+  #noteConfirmation(at: number, { hasUnresolvedParts }: GroupChanges): void {
+    if (!hasUnresolvedParts) {
+      if (this.#unresolved?.delete(at) && this.#unresolved.size === 0) this.#unresolved = undefined;
+      return;
+    }
+    (this.#unresolved ??= new Set()).add(at);
+    const reconfirm = (): void => {
+      this.#reconfirmation = undefined;
+      this.wake();
+      for (const each of this.#unresolved ?? []) {
+        const catchUp = this.#catchUps?.get(each);
+        if (catchUp === undefined || catchUp.target !== undefined) this.#setCatchUp(each, new CatchUp());
+      }
+    };
+    this.#reconfirmation ??= this.#context.clock.setTimer(RECONFIRM_MS, reconfirm, { unref: true });
+  }
+
   /** Returns false if the next read should wait a moment. */
   #accept(at: number, catchUp: CatchUp, nodeId: string, result: GroupChanges | undefined): boolean {
     const { tail, budget, client } = this.#context;
@@ -352,6 +376,7 @@ export class ChangeStream implements Subscriber, QueuedReader {
     }
     if (result !== undefined && result.status !== 'unavailable') {
       const { status, position, appliedIndex, entries } = result;
+      if (catchUp.target === undefined) this.#noteConfirmation(at, result);
       catchUp.target ??= appliedIndex;
       this.positions[at] ??= position;
       const { index } = this.positions[at];

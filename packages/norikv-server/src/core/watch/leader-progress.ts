@@ -33,13 +33,5 @@ export const progressOf = (result: GroupChanges, sentMs: number, confirmedMs: nu
 export const isRecent = ({ asOfMs }: LeaderProgress, nowMs: number): boolean => nowMs - asOfMs <= LAG_MS_MAX;
 
 /** Whether a reader at this index is provably at most {@link LAG_MS_MAX} behind. */
-export const isFresh = (
-  progress: LeaderProgress | undefined,
-  index: number,
-  expiries: boolean,
-  nowMs: number,
-): boolean =>
-  progress !== undefined &&
-  index >= progress.index &&
-  isRecent(progress, nowMs) &&
-  !(expiries && progress.areExpiriesLate);
+export const isFresh = (progress: LeaderProgress | undefined, index: number, nowMs: number): boolean =>
+  progress !== undefined && index >= progress.index && isRecent(progress, nowMs) && !progress.areExpiriesLate;

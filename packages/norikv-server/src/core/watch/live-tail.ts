@@ -27,7 +27,6 @@ const NARROW_SECONDS = 10;
 
 export interface Subscriber {
   readonly ranges: KeyRanges;
-  readonly expiries: boolean;
   readonly parts: boolean;
   readonly groups: readonly GroupId[];
   /** There may be work for it. A parked subscriber must call {@link LiveTail.unpark} before it returns. */
@@ -55,7 +54,7 @@ export interface FollowedGroup {
 }
 
 const covers = (filter: ChangeFilter, other: ChangeFilter): boolean =>
-  (filter.expiries || !other.expiries) && (filter.parts || !other.parts) && filter.ranges.covers(other.ranges);
+  (filter.parts || !other.parts) && filter.ranges.covers(other.ranges);
 
 /**
  * Follows the ends of the watched groups' logs for all watches of this node, with one long poll per leader node.
@@ -215,7 +214,7 @@ export class LiveTail {
 
   #setFilter(all: readonly ChangeFilter[]): void {
     const ranges = KeyRanges.union(all.map((each) => each.ranges)).summary();
-    const filter = { ranges, expiries: all.some((each) => each.expiries), parts: all.some((each) => each.parts) };
+    const filter = { ranges, parts: all.some((each) => each.parts) };
     if (covers(filter, this.#filter) && covers(this.#filter, filter)) return;
     this.#filter = filter;
     this.#revision++;
@@ -294,9 +293,9 @@ export class LiveTail {
       if (position.index > window.end.index) {
         this.#noteFill(group, revision, position.index);
         for (const { changes } of entries) {
-          for (const { kind, key, part } of changes) {
+          for (const { key, part } of changes) {
             if (this.#parked.size === 0) break;
-            this.#index.visit(key, kind === 'expire' ? wakeForExpiry : part?.isCopy ? wakeForCopy : wake);
+            this.#index.visit(key, part?.isCopy ? wakeForCopy : wake);
           }
         }
         if (this.#waiting.size > 0) {
@@ -337,8 +336,7 @@ export class LiveTail {
     followed.reached = { ...latest, areExpiriesLate: progress.areExpiriesLate };
     followed.hasBacklog = false;
     followed.isStale = false;
-    if (progress.areExpiriesLate !== reached.areExpiriesLate)
-      for (const each of this.#subscribers.keys()) wakeForExpiry(each);
+    if (progress.areExpiriesLate !== reached.areExpiriesLate) this.#wakeAll();
     if (hasBacklog || !isRecent(reached, nowMs)) {
       this.#lagging.forEach(wake);
       this.#lagging.clear();
@@ -348,10 +346,6 @@ export class LiveTail {
 }
 
 const wake = (subscriber: Subscriber): void => subscriber.wake();
-
-const wakeForExpiry = (subscriber: Subscriber): void => {
-  if (subscriber.expiries) subscriber.wake();
-};
 
 const wakeForCopy = (subscriber: Subscriber): void => {
   if (subscriber.parts) subscriber.wake();

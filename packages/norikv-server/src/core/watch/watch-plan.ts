@@ -17,7 +17,8 @@ import { type Cursor, decodeCursor, hashOfRanges } from './cursor.js';
 
 export interface WatchPlan {
   readonly ranges: KeyRanges;
-  readonly expiries: boolean;
+  /** Whether an expiry keeps its own kind. Otherwise it is a plain delete. */
+  readonly marksExpiries: boolean;
   readonly rangesHash: number;
   /** Whether the watch merges the parts of transactions. */
   readonly parts: boolean;
@@ -90,7 +91,7 @@ export class WatchPlanner {
     const parts = wantsParts && this.#level.featureLevel() >= WHOLE_TXNS_LEVEL;
     const plan: WatchPlan = {
       ranges,
-      expiries: query.expiries === true,
+      marksExpiries: query.expiries === true,
       rangesHash: hashOfRanges(ranges),
       parts,
       whole: wantsParts ? parts || 'later' : groups.length === 1,

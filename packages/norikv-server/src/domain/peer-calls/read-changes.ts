@@ -15,7 +15,7 @@ import { readDataGroup } from './group-id.js';
 const STEPS = ['locate', 'pin', 'read'] as const;
 const STATUSES = ['ok', 'unavailable', 'missing', 'diverged', 'before-expiries'] as const;
 const FLAG = { confirm: 1, hasPosition: 2, expiries: 4, parts: 8 } as const;
-const RESULT_FLAG = { current: 1, late: 2 } as const;
+const RESULT_FLAG = { current: 1, late: 2, unresolved: 4 } as const;
 
 /** Asks which of these groups the callee leads. */
 export interface LocateRequest {
@@ -41,8 +41,6 @@ export interface GroupRead {
 /** Selects changes. */
 export interface ChangeFilter {
   readonly ranges: KeyRanges;
-  /** Includes those of kind `expire`. A confirmation then also activates the group's expiry events. */
-  readonly expiries?: boolean;
   /** Includes the copies in decisions. A confirmation then also activates those in the group. */
   readonly parts?: boolean;
 }
@@ -74,7 +72,7 @@ export interface GroupChanges {
    * - `unavailable`: the callee cannot read or confirm the group at the moment.
    * - `missing`: its history does not reach back to `after`.
    * - `diverged`: `after` is not in the confirmed leader's log, or the group had another time there.
-   * - `before-expiries`: expiries were requested, but the group began to log them only after `after`.
+   * - `before-expiries`: from a node of 0.8.0, if the group began to log expiries only after `after`.
    */
   readonly status: (typeof STATUSES)[number];
   /** `entries` has all requested changes up to here. */
@@ -85,6 +83,8 @@ export interface GroupChanges {
   readonly isCurrent?: boolean;
   /** The callee leads the group, and its expiry sweeps are late. */
   readonly areExpiriesLate?: boolean;
+  /** For a confirmation: a transaction that may have been acknowledged before it has yet to write a requested key. */
+  readonly hasUnresolvedParts?: boolean;
 }
 
 /** An upper bound for the size of changes in a peer call or a response to a client. */
@@ -140,7 +140,8 @@ export const encodeChangesRequest = (request: ChangesRequest): Uint8Array => {
   to.varint(request.waitMs);
   to.varint(request.bytesMax);
   writeRanges(request.ranges, to);
-  const shared = (request.expiries ? FLAG.expiries : 0) | (request.parts ? FLAG.parts : 0);
+  // A node of 0.8.0 omits expiries unless they are requested.
+  const shared = FLAG.expiries | (request.parts ? FLAG.parts : 0);
   encodeList(request.groups, to, ({ group, after, confirm }) => {
     to.varint(group);
     to.u8(shared | (confirm ? FLAG.confirm : 0) | (after === undefined ? 0 : FLAG.hasPosition));
@@ -176,8 +177,7 @@ export const decodeChangesRequest = (bytes: Uint8Array): ChangesRequest => {
     }),
   };
   readTimes(from, requestedPositions(request));
-  const withExpiries = shared & FLAG.expiries ? { ...request, expiries: true } : request;
-  return shared & FLAG.parts ? { ...withExpiries, parts: true } : withExpiries;
+  return shared & FLAG.parts ? { ...request, parts: true } : request;
 };
 
 /** The response to `locate`. */
@@ -208,8 +208,10 @@ export const encodeGroupChanges = (results: readonly GroupChanges[]): Uint8Array
     });
   });
   const flags = results.map(
-    ({ isCurrent, areExpiriesLate }) =>
-      (isCurrent ? RESULT_FLAG.current : 0) | (areExpiriesLate ? RESULT_FLAG.late : 0),
+    ({ isCurrent, areExpiriesLate, hasUnresolvedParts }) =>
+      (isCurrent ? RESULT_FLAG.current : 0) |
+      (areExpiriesLate ? RESULT_FLAG.late : 0) |
+      (hasUnresolvedParts ? RESULT_FLAG.unresolved : 0),
   );
   const hasParts = results.some(({ entries }) => entries.some(({ previous }) => previous !== undefined));
   const hasFlags = hasParts || flags.some((each) => each !== 0);
@@ -259,7 +261,8 @@ export const decodeGroupChanges = (bytes: Uint8Array): GroupChanges[] => {
     const flags = from.u8();
     const isCurrent = (flags & RESULT_FLAG.current) !== 0;
     const areExpiriesLate = (flags & RESULT_FLAG.late) !== 0;
-    return { group, status, position, appliedIndex, entries, isCurrent, areExpiriesLate };
+    const hasUnresolvedParts = (flags & RESULT_FLAG.unresolved) !== 0;
+    return { group, status, position, appliedIndex, entries, isCurrent, areExpiriesLate, hasUnresolvedParts };
   });
   if (from.remaining > 0) for (const { entries } of results) for (const entry of entries) readEntryParts(from, entry);
   return flagged;

@@ -3,6 +3,7 @@
 import { LIMITS } from 'norikv-protocol';
 import type { GroupId } from '../cluster/groups.js';
 import { counterText } from '../kv/counter.js';
+import { withPresenceChecks } from '../kv/keep-ttl.js';
 import { NO_VALUE } from '../kv/read.js';
 import type { Txn, TxnCheck, TxnError, TxnFailure, TxnSuccess, TxnVerdict, TxnWrite } from '../kv/txn.js';
 import type { Change } from '../watch/change.js';
@@ -45,7 +46,8 @@ const txnFor = (parts: GrowingPart[], group: GroupId, groups: number[]): Growing
   return parts[at]!.txn;
 };
 
-export const splitTxn = ({ checks, reads, writes }: Txn, groupOf: (key: Uint8Array) => GroupId): SplitTxn => {
+export const splitTxn = (txn: Txn, groupOf: (key: Uint8Array) => GroupId): SplitTxn => {
+  const { checks, reads, writes } = withPresenceChecks(txn);
   const parts: GrowingPart[] = [];
   // The layout holds the groups until the positions of their parts are final.
   const layout: Record<keyof TxnLayout, number[]> = { checks: [], reads: [], writes: [] };

@@ -849,7 +849,7 @@ export enum TxnWrite_Kind {
   TOUCH = 4,
 
   /**
-   * A put that keeps the key's expiry, and has no `ttl_ms`. An absent key gets no expiry. A node whose ClusterView
+   * A put that keeps the key's expiry, and has no `ttl_ms`. An absent key is REASON_ABSENT. A node whose ClusterView
    * has a `protocol_revision` below 2 rejects it with INVALID_ARGUMENT.
    *
    * @generated from enum value: KIND_PUT_KEEP_TTL = 5;
@@ -972,7 +972,7 @@ export enum TxnFailure_Reason {
   BOUNDS = 2,
 
   /**
-   * The key of a touch does not exist. `index` is a position in `writes`.
+   * The key of a touch, or of a put that keeps its TTL, does not exist. `index` is a position in `writes`.
    *
    * @generated from enum value: REASON_ABSENT = 3;
    */
@@ -1073,7 +1073,7 @@ export type WatchRequest = Message<"norikv.v1.WatchRequest"> & {
   progressIntervalMs: number;
 
   /**
-   * Also sends a change when a key expires.
+   * A key that expires is always a change. With this, its kind is 4 (expire). Without it, its kind is 2 (delete).
    *
    * @generated from field: bool expiries = 6;
    */
@@ -1152,7 +1152,7 @@ export type WatchResponse = Message<"norikv.v1.WatchResponse"> & {
   /**
    * When the node made this response, the stream had delivered every change that was acknowledged before it was opened,
    * or more than 2 seconds earlier (about 2.5 if a leader has no lease). All watched Raft groups were reachable, no
-   * backlog was known behind these changes, and requested expiries were not reported late. It can turn false and true
+   * backlog was known behind these changes, and expiries were not reported late. It can turn false and true
    * again on a healthy stream.
    *
    * @generated from field: bool synced = 8;
@@ -1174,7 +1174,7 @@ export type WatchResponse = Message<"norikv.v1.WatchResponse"> & {
   unreachableGroups: number;
 
   /**
-   * Set in every response of a stream that sends expiries.
+   * Repeats `WatchRequest.expiries`.
    *
    * @generated from field: bool expiries = 11;
    */

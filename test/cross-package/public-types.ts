@@ -51,12 +51,10 @@ if (result.ok) {
   typeOf(result.writes[2].value).is<bigint>();
 }
 
-// Only a watch that asks for expiry events has them, so exhaustive switches over the other kinds keep compiling.
+// An expiry is a delete, so a switch over the kinds cannot forget it.
 for await (const { changes } of db.watch({ key: 'key' })) {
   typeOf(changes[0]!.kind).is<'put' | 'delete' | 'touch'>();
-}
-for await (const { changes } of db.watch({ key: 'key', expiries: true })) {
-  typeOf(changes[0]!.kind).is<'put' | 'delete' | 'touch' | 'expire'>();
+  typeOf(changes[0]!.expired).is<true | undefined>();
 }
 
 // A key may be absent, and JSON is unknown until the caller names its type.
@@ -82,7 +80,7 @@ typeOf(await db.page({ cursor: new URLSearchParams().get('cursor') })).is<Page>(
 typeOf(await db.page<User>({ as: 'json' })).is<Page<ScanEntry<User, string>>>();
 typeOf(await db.liveMap(asText)).is<LiveMap<string>>();
 typeOf(await db.liveMap<User>({ as: 'json' })).is<LiveMap<User>>();
-for await (const { changes } of db.watch<User>({ as: 'json', expiries: true })) {
+for await (const { changes } of db.watch<User>({ as: 'json' })) {
   typeOf(changes[0]!.key).is<string>();
   typeOf(changes[0]!.value).is<User | undefined>();
 }

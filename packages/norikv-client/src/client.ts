@@ -14,7 +14,7 @@ import { ChangeFeed } from './common/change-feed.js';
 import { checkKeyCount, checkSignal, checkTimeout, toConsistency, toMaxStaleness } from './common/checks.js';
 import { ClientScope, type Clock } from './common/client-scope.js';
 import { deletesInFlightMax } from './common/delete-prefix.js';
-import { errorText, invalidArgument, NoriError } from './common/errors.js';
+import { detailsOf, errorText, invalidArgument, NoriError } from './common/errors.js';
 import { LockSession } from './common/lock-session.js';
 import type { WriteRow } from './common/rows.js';
 import { FIRST_SHARD_KEY, NO_KEY, Transactions } from './common/transactions.js';
@@ -166,7 +166,7 @@ export class NoriClient extends BaseClient implements AsyncDisposable {
     const [first] = failed;
     if (first === undefined) return results as BatchResult[];
     const message = `${failed.length} of ${rows.length} operations failed; the first: ${first.message}`;
-    throw new NoriError(first.code, message, { ...first.details, results }, { cause: first });
+    throw new NoriError(first.code, message, { ...detailsOf(first), results }, { cause: first });
   }
 
   /** Yields the current cluster map and then each newer one. Ends when the client closes. */
@@ -287,6 +287,9 @@ export class NoriClient extends BaseClient implements AsyncDisposable {
     operation.shard = shard;
     operation.traceparent = traceparent ?? dispatcher.options.traceparent();
     const timeout = timeoutMs === undefined ? dispatcher.options.timeoutMs : checkTimeout(timeoutMs);
+    const { watchStarts } = this.#scope;
+    if (watchStarts.isPending && operation.write)
+      return watchStarts.hold({ timeoutMs, signal }, (leftMs) => dispatcher.submit(operation, leftMs, signal));
     return dispatcher.submit(operation, timeout, checkSignal(signal));
   }
 

@@ -13,7 +13,7 @@ import {
   retryDelayMs,
 } from './common/retry.js';
 import type { ClientStats } from './common/types.js';
-import { conditionKey, withKeys } from './common/values.js';
+import { failedKey } from './common/values.js';
 import { WriteIdentity } from './common/write-identity.js';
 import { Deadlines } from './deadlines.js';
 import { describeState } from './diagnostics.js';
@@ -547,8 +547,8 @@ export class Dispatcher implements LinkHost {
     this.#statistics.failed(finalCode);
     const text = unknown ? `The write may or may not have been applied. ${code}: ${message}` : message;
     const { keys } = operation;
-    const all = { attempts: operation.attempts ?? [], ...details, ...conditionKey(code, message, keys) };
-    operation.reject(withoutStack(finalCode, withKeys(text, keys), all, cause === undefined ? {} : { cause }));
+    const all = { attempts: operation.attempts ?? [], ...details, ...failedKey(code, message, keys) };
+    operation.reject(withoutStack(finalCode, text, all, cause === undefined ? {} : { cause }));
   }
 
   #finish(operation: Operation): void {

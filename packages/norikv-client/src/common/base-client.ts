@@ -83,7 +83,7 @@ import type {
   TransactOptions,
   VersionedTransactOptions,
 } from './view-types.js';
-import type { Change, ChangeOrExpiry, ExpiryWatchOptions, Watch, WatchOptions } from './watch-types.js';
+import type { Change, Watch, WatchOptions } from './watch-types.js';
 
 /** @inline */
 type Work<Result> = (tx: Transaction) => Result | PromiseLike<Result>;
@@ -532,16 +532,8 @@ export abstract class BaseClient {
       : this.#backend.scanSource(range, timeoutMs);
   }
 
-  /**
-   * A watch that also delivers one change of kind `expire` for each key that expires.
-   *
-   */
-  watch(options: ExpiryWatchOptions, extra?: never): Watch<ChangeOrExpiry>;
-  /** With `expiries` and `as`, keys and values are decoded. A change that cannot be decoded has `invalid`. */
-  watch<T = unknown, F extends Format = 'json'>(
-    options: As<ExpiryWatchOptions, F>,
-    extra?: never,
-  ): Watch<ChangeOrExpiry<Decoded<F, T>, string>>;
+  /** Iterates over the changes of keys and prefixes, as bytes. */
+  watch(options?: WatchOptions, extra?: never): Watch;
   /**
    * With `as`, keys are strings, and values are parsed JSON or strings. A change that cannot be decoded has
    * `invalid`.
@@ -551,16 +543,15 @@ export abstract class BaseClient {
     extra?: never,
   ): Watch<Change<Decoded<F, T>, string>>;
   /**
-   * Iterates over the changes of keys and prefixes, in batches of whole transactions. The watch starts with the first
-   * `next()`, and reconnects by itself. Leaving the loop or closing the client ends it. For expiry events, pass
-   * `expiries: true`.
+   * Iterates over the changes of keys and prefixes, in batches of whole transactions. The watch starts at this call, so
+   * it has every later write of this client. It reconnects by itself. Leaving the loop or closing the client ends it.
    *
    * The iterator throws `COMPACTED` if the changes after its cursor are no longer available.
    */
   watch(options?: WatchOptions, extra?: never): Watch;
-  watch(options: AnyFormat<WatchOptions> = NO_OPTIONS, extra?: never): Watch<ChangeOrExpiry<unknown, Bytes>> {
+  watch(options: AnyFormat<WatchOptions> = NO_OPTIONS, extra?: never): Watch<Change<unknown, Bytes>> {
     this.#guard.check();
-    return this.#recipes.watch(checkCall(options as WatchOptions, WATCH, extra), {});
+    return this.#recipes.watch(checkCall(options as WatchOptions, WATCH, extra), { startsAtCall: true });
   }
 
   /**
@@ -590,13 +581,21 @@ export abstract class BaseClient {
   async lock(key: Bytes, options: LockOptions = NO_OPTIONS, extra?: never): Promise<Lock> {
     this.#guard.check();
     const acquisition = new LockAcquisition(this.#recipes, key, checkCall(options, LOCK, extra));
-    return this.#recipes.locks.track(acquisition.lock(options)).catch(namingKeys([key]));
+    const lock = (limits: LockOptions): Promise<Lock> => this.#recipes.locks.track(acquisition.lock(limits));
+    return this.#afterWatchStarts(options, lock).catch(namingKeys([key]));
   }
 
   /** Like {@link lock}, but resolves to undefined if the lock is held or has waiters. */
   async tryLock(key: Bytes, options: LockOptions = NO_OPTIONS, extra?: never): Promise<Lock | undefined> {
     this.#guard.check();
     const acquisition = new LockAcquisition(this.#recipes, key, checkCall(options, LOCK, extra));
-    return acquisition.tryLock(options).catch(namingKeys([key]));
+    return this.#afterWatchStarts(options, (limits) => acquisition.tryLock(limits)).catch(namingKeys([key]));
+  }
+
+  #afterWatchStarts<Result>(options: LockOptions, acquire: (limits: LockOptions) => Promise<Result>): Promise<Result> {
+    const { watchStarts } = this.#backend.scope;
+    if (!watchStarts.isPending) return acquire(options);
+    const { timeoutMs, signal } = options;
+    return watchStarts.hold(options, (leftMs) => acquire({ timeoutMs: timeoutMs && leftMs, signal }));
   }
 }

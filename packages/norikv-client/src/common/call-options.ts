@@ -108,7 +108,7 @@ export const TXN_TOUCH = shape("txn({ writes: [{ type: 'touch', key, ttlMs }] })
 export const INCREMENT = shape('increment(key, { by: 1 })', 'by min max ttlMs withExpiry timeoutMs signal');
 export const WATCH = shape(
   "watch({ prefix: 'user:' })",
-  'key keys prefix prefixes initial expiries partial cursor progressIntervalMs as signal',
+  'key keys prefix prefixes initial partial cursor progressIntervalMs as signal',
 );
 export const LOCK = shape('lock(key, { ttlMs: 10_000 })', 'ttlMs value timeoutMs signal');
 export const LIVE_MAP = shape(

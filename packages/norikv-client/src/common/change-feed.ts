@@ -9,7 +9,7 @@ import type { Format } from './types.js';
 import { toFormat } from './values.js';
 import { Wait } from './wait.js';
 import { toWatchRequest, type WatchRequest } from './watch-request.js';
-import type { Change, ChangeOrExpiry, ExpiryWatchOptions, Watch, WatchBatch } from './watch-types.js';
+import type { Change, Watch, WatchBatch, WatchOptions } from './watch-types.js';
 
 const RECONNECT_MIN_MS = 50;
 const RECONNECT_MAX_MS = 1_000;
@@ -53,8 +53,10 @@ export type StreamOpener<Stream extends WatchStream = WatchStream> = (
   previous: Stream | undefined,
 ) => Stream;
 
-/** How locks and live maps differ from `watch`. */
+/** How `watch`, locks and live maps differ. */
 export interface FeedPolicy {
+  /** A feed without an initial state or a cursor takes its position at once, and the client's writes wait for that. */
+  readonly startsAtCall?: boolean;
   /** Starts over with the initial state after `COMPACTED`. */
   readonly reloads?: boolean;
   /** The first batch has no deadline. */
@@ -63,7 +65,7 @@ export interface FeedPolicy {
   readonly isReopened?: boolean;
 }
 
-type Batch = WatchBatch<ChangeOrExpiry>;
+type Batch = WatchBatch;
 
 /** A stream that stays open although its first response is late. */
 interface SlowStream<Stream> {
@@ -74,8 +76,8 @@ interface SlowStream<Stream> {
 }
 
 /** Copies the change out of its message, so that keeping it does not keep the others. */
-const toChange = ({ kind, key, value, version, expiresAtMs }: WatchChangeFields): ChangeOrExpiry => {
-  if (kind === 'expire') return { kind, key: new Uint8Array(key), version, expiresAtMs };
+const toChange = ({ kind, key, value, version, expiresAtMs }: WatchChangeFields): Change => {
+  if (kind === 'expire') return { kind: 'delete', key: new Uint8Array(key), version, expiresAtMs, expired: true };
   const change: Change =
     kind === 'put'
       ? { kind, key: new Uint8Array(key), value: new Uint8Array(value), version }
@@ -145,13 +147,14 @@ const DONE = Object.freeze({ done: true, value: undefined });
  *
  * Invariants:
  *
- * - The feed reads and runs timers only during `next()`. A slow consumer causes backpressure, never a timeout.
+ * - Once it has its starting position, the feed reads and runs timers only during `next()`. A slow consumer causes
+ *   backpressure, never a timeout.
  * - The cursor advances only with a returned batch, so a reconnect neither skips nor repeats a change.
  * - After an error or `return()`, the feed holds no stream, timer or listener.
  *
  * This is not a generator, because a generator's `return()` waits for a pending `next()`, which may never resolve.
  */
-export class ChangeFeed<Stream extends WatchStream = WatchStream> implements Watch<ChangeOrExpiry> {
+export class ChangeFeed<Stream extends WatchStream = WatchStream> implements Watch {
   readonly #scope: ClientScope;
   readonly #open: StreamOpener<Stream>;
   readonly #policy: FeedPolicy;
@@ -164,6 +167,10 @@ export class ChangeFeed<Stream extends WatchStream = WatchStream> implements Wat
   #isDone = false;
   /** The latest `next()`, while it is pending. Concurrent calls are served in order. */
   #pending: Promise<unknown> | undefined;
+  /** The step that takes the starting position, until the consumer has asked for it or it has become `#held`. */
+  #first: Promise<IteratorResult<Batch, void>> | undefined;
+  /** A first batch that has arrived before the first `next()`. */
+  #held: Batch | undefined;
   #stream: Stream | undefined;
   /** The read that was started to look ahead. */
   #ahead: Promise<Uint8Array | undefined> | undefined;
@@ -193,12 +200,7 @@ export class ChangeFeed<Stream extends WatchStream = WatchStream> implements Wat
   #foreignSinceMs: number | undefined;
 
   /** @throws NoriError `INVALID_ARGUMENT` */
-  constructor(
-    scope: ClientScope,
-    open: StreamOpener<Stream>,
-    options: Partial<ExpiryWatchOptions>,
-    policy: FeedPolicy = {},
-  ) {
+  constructor(scope: ClientScope, open: StreamOpener<Stream>, options: WatchOptions, policy: FeedPolicy = {}) {
     this.#scope = scope;
     this.#open = open;
     this.#policy = policy;
@@ -208,9 +210,26 @@ export class ChangeFeed<Stream extends WatchStream = WatchStream> implements Wat
     this.#cursor = this.#request.cursor;
     this.#wait = new Wait(scope.clock);
     this.#lag = new ConsumerLag(scope.clock);
+    if (policy.startsAtCall && !this.#request.initial && this.#cursor === '') this.#takePosition();
+  }
+
+  #takePosition(): void {
+    this.#first = this.next();
+    const started = this.#first.then(({ value }) => {
+      if (this.#first === undefined || !value) return;
+      // A watch that is never read must hold nothing. The first `next()` resumes from the cursor.
+      this.#disconnect();
+      this.#leave?.();
+      this.#first = this.#leave = this.#previous = undefined;
+      this.#held = { ...value, synced: false };
+    });
+    this.#scope.watchStarts.add(started, (error) => this.#stop(error));
   }
 
   next(): Promise<IteratorResult<Batch, void>> {
+    const first = this.#first;
+    this.#first = undefined;
+    if (first !== undefined) return first;
     const step = (): Promise<IteratorResult<Batch, void>> => this.#step();
     const result = this.#pending === undefined ? step() : this.#pending.then(step);
     const release = (): void => {
@@ -223,6 +242,7 @@ export class ChangeFeed<Stream extends WatchStream = WatchStream> implements Wat
 
   async return(): Promise<IteratorResult<Batch, void>> {
     this.#isDone = true;
+    this.#first = undefined;
     this.#stop(new NoriError('CANCELLED', 'The watch was closed'));
     return DONE;
   }
@@ -236,7 +256,8 @@ export class ChangeFeed<Stream extends WatchStream = WatchStream> implements Wat
     let stopDeadline: (() => void) | undefined;
     try {
       if (this.#leave === undefined) stopDeadline = this.#start();
-      let batch: Batch | undefined;
+      let batch = this.#held;
+      this.#held = undefined;
       while (batch === undefined) batch = await this.#poll();
       const { cursor, resume, synced, unreachableGroups, whole } = batch;
       this.#status = { cursor, resume, synced, unreachableGroups, whole };
@@ -244,7 +265,7 @@ export class ChangeFeed<Stream extends WatchStream = WatchStream> implements Wat
       this.#isLoading = cursor === undefined;
       if (this.#format === undefined) return { done: false, value: batch };
       // The overloads of `watch` give these changes their type.
-      const changes = batch.changes.map((change) => decodeChange(change, this.#format) as ChangeOrExpiry);
+      const changes = batch.changes.map((change) => decodeChange(change, this.#format) as Change);
       return { done: false, value: { ...batch, changes } };
     } catch (error) {
       if (this.#isDone) return DONE;

@@ -1,6 +1,7 @@
 import { AbortRegistry } from './abort-registry.js';
 import { NoriError } from './errors.js';
 import { FunctionGuard } from './function-guard.js';
+import { WatchStarts } from './watch-starts.js';
 
 /** The clocks, timers and randomness of a runtime. */
 export interface Clock {
@@ -28,6 +29,7 @@ export class ClientScope {
   /** Reports a problem that fails no call. */
   readonly warn: (message: string) => void;
   readonly guard = new FunctionGuard();
+  readonly watchStarts: WatchStarts = new WatchStarts(this);
   /** The key or range on which a `transact` call has last conflicted. */
   latestConflict: { readonly contended: Uint8Array | undefined; readonly atMs: number } | undefined;
   readonly #members = new Set<Stop>();

@@ -1,7 +1,8 @@
 // Deletes the keys of a scan in batches of ordinary deletes. Each is deduplicated, so retries keep the count exact.
+import { NOT_FOR_DELETE } from 'nori-observe/option-names';
 import { LIMITS } from 'norikv-protocol';
 import { checkFlag } from './checks.js';
-import { invalidArgument, NoriError } from './errors.js';
+import { detailsOf, invalidArgument, NoriError } from './errors.js';
 import type { Bytes, DeleteResult, KeyRange, ScanKey } from './types.js';
 
 interface PendingLimits {
@@ -25,6 +26,8 @@ export const checkDeletePrefix = (prefix: Bytes, all: boolean | undefined): void
 
 /** An unset variable must not widen the range. @throws NoriError `INVALID_ARGUMENT` */
 export const checkDeleteRange = (range: KeyRange): void => {
+  const problem = (range as { readonly [NOT_FOR_DELETE]?: string })[NOT_FOR_DELETE];
+  if (problem !== undefined) throw invalidArgument(problem);
   const given = (['prefix', 'gte', 'gt', 'lte', 'lt'] as const).filter((name) => name in range);
   const unset = given.find((name) => range[name] === undefined || range[name]?.length === 0);
   if (unset) throw invalidArgument(`${unset} is undefined or empty, so nothing was deleted. For an open end, omit it`);
@@ -72,8 +75,8 @@ export const deleteKeys = async (
   await Promise.all(inFlight);
   const cause = errors.find(({ code }) => code === 'OUTCOME_UNKNOWN') ?? errors[0];
   if (cause === undefined) return deleted;
-  const { code, message, details } = cause;
+  const { code, message } = cause;
   const count = `${code === 'OUTCOME_UNKNOWN' ? 'at least ' : ''}${deleted} ${deleted === 1 ? 'key' : 'keys'}`;
   const text = `${method} stopped after deleting ${count}: ${message}`;
-  throw new NoriError(signal?.aborted ? 'CANCELLED' : code, text, { ...details, deleted }, { cause });
+  throw new NoriError(signal?.aborted ? 'CANCELLED' : code, text, { ...detailsOf(cause), deleted }, { cause });
 };

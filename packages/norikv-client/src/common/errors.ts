@@ -28,7 +28,10 @@ export interface Attempt {
 
 /** Structured details of a {@link NoriError}. */
 export interface NoriErrorDetails {
-  /** The key of a failed condition or increment: a string, or bytes if it is not valid UTF-8. */
+  /**
+   * The key that the error concerns: a string, or bytes if it is not valid UTF-8. For a conflict on a range, its prefix
+   * or lower bound. A key may be a secret, so no message quotes it, and this property is not enumerable.
+   */
   readonly key?: Bytes | undefined;
   /** For `VERSION_MISMATCH` and `ALREADY_EXISTS`: the key's current version. Absent if the key does not exist. */
   readonly current?: Version | undefined;
@@ -40,7 +43,7 @@ export interface NoriErrorDetails {
   readonly expiresAtMs?: number | undefined;
   /** For `batch` with `atomic: false`: the result or error of each operation. */
   readonly results?: readonly (BatchResult | NoriError)[] | undefined;
-  /** For a scan that has lost its snapshot: the last key that it delivered. */
+  /** For a scan that has lost its snapshot: the last key that it delivered. It is not enumerable. */
   readonly lastKey?: Uint8Array | undefined;
   /** For a delete of many keys: the number deleted. A lower bound after `OUTCOME_UNKNOWN` and `CANCELLED`. */
   readonly deleted?: number | undefined;
@@ -67,7 +70,11 @@ export class NoriError extends Error {
   ) {
     super(message, options);
     this.code = code;
-    this.details = { attempts: [], ...details };
+    const { key, lastKey, ...shown } = details;
+    this.details = { attempts: [], ...shown };
+    // Loggers print what is enumerable.
+    if (key !== undefined) Object.defineProperty(this.details, 'key', { value: key });
+    if (lastKey !== undefined) Object.defineProperty(this.details, 'lastKey', { value: lastKey });
   }
 }
 
@@ -95,6 +102,13 @@ export const withoutStack = (...args: ConstructorParameters<typeof NoriError>): 
   }
 };
 
+/** A copy of an error's details that can be spread into those of another. */
+export const detailsOf = ({ details }: NoriError): NoriErrorDetails => ({
+  ...details,
+  key: details.key,
+  lastKey: details.lastKey,
+});
+
 const ATTEMPTS_KEPT = 32;
 
 /** Appends to the bounded attempt history of a {@link NoriError}. */
@@ -109,7 +123,7 @@ export const invalidArgument = (message: string): NoriError => new NoriError('IN
 const TEXT_LENGTH_MAX = 200;
 
 /** Does not split a surrogate pair. */
-export const shortened = (text: string, lengthMax: number): string =>
+const shortened = (text: string, lengthMax: number): string =>
   text.length > lengthMax ? `${text.slice(0, lengthMax).replace(/[\ud800-\udbff]$/, '')}…` : text;
 
 /** Formats any value for a message, including a bigint or an object without `toString`. */

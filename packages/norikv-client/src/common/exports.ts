@@ -71,9 +71,6 @@ export type {
 } from './view-types.js';
 export type {
   Change,
-  ChangeOrExpiry,
-  ExpireChange,
-  ExpiryWatchOptions,
   InvalidChange,
   Watch,
   WatchBatch,

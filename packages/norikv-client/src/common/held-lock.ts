@@ -5,7 +5,7 @@ import { untilLost } from './lock-watches.js';
 import type { RecipeClient } from './recipe-client.js';
 import { backoffMs } from './retry.js';
 import type { Bytes, Version } from './types.js';
-import { withKeys } from './values.js';
+import { keyDetail } from './values.js';
 
 const RETRY_MIN_MS = 20;
 const RETRY_MAX_MS = 250;
@@ -143,14 +143,15 @@ export class HeldLock {
     this.#end(
       new NoriError(
         'VERSION_MISMATCH',
-        withKeys('The lock was lost: its key has expired or was changed', [this.check.key]),
+        'The lock was lost: its key has expired or was changed',
+        keyDetail(this.check.key),
       ),
     );
   }
 
   #lapse(): void {
     const message = `The lock was lost: it was not renewed within ${Math.round(this.#lease.ttlMs * LOST_AFTER)} ms`;
-    this.#end(new NoriError('DEADLINE_EXCEEDED', withKeys(message, [this.check.key]), {}, { cause: this.#failure }));
+    this.#end(new NoriError('DEADLINE_EXCEEDED', message, keyDetail(this.check.key), { cause: this.#failure }));
   }
 
   #end(reason: NoriError): void {

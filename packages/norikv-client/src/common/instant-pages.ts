@@ -1,8 +1,7 @@
-import { NoriError } from './errors.js';
+import { detailsOf, NoriError } from './errors.js';
 import { isLoss, Restarts } from './restarts.js';
 import { FIRST_PAGE, type ScanPage, type ScanRange, type ScanSource } from './scan-pages.js';
 import { SnapshotPages, SnapshotView } from './snapshot.js';
-import { keyText } from './values.js';
 import { ignore, type ViewHost } from './view-reader.js';
 
 /**
@@ -75,10 +74,10 @@ export class InstantPages implements ScanSource {
   #lost(cause: NoriError): NoriError {
     const lastKey = this.#lastKey;
     const what = lastKey
-      ? `The scan lost its snapshot after key ${keyText(lastKey)}. Scan again, or read current data from that key on`
+      ? 'The scan lost its snapshot. Scan again, or read current data after details.lastKey'
       : `The ${this.#range.countOnly ? 'count' : 'scan'} lost its snapshot, also after starting again. Read current data`;
     const message = `${what} with snapshot: false. Cause: ${cause.message}`;
-    return new NoriError(cause.code, message, { ...cause.details, ...(lastKey && { lastKey }) }, { cause });
+    return new NoriError(cause.code, message, { ...detailsOf(cause), lastKey }, { cause });
   }
 
   #close(reason?: unknown): void {

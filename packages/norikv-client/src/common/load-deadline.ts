@@ -1,6 +1,6 @@
 import type { ClientScope } from './client-scope.js';
 import { NoriError } from './errors.js';
-import type { ChangeOrExpiry, WatchBatch } from './watch-types.js';
+import type { WatchBatch } from './watch-types.js';
 
 /** A load that starts more often than this no longer counts as making progress. */
 const STARTS_MAX = 3;
@@ -21,7 +21,7 @@ export class LoadDeadline {
     this.#fail = fail;
   }
 
-  record({ changes, reset, unreachableGroups }: WatchBatch<ChangeOrExpiry>): void {
+  record({ changes, reset, unreachableGroups }: WatchBatch): void {
     if (reset) this.#starts++;
     if (unreachableGroups > 0) this.#cause = `no leader is reachable for ${unreachableGroups} of its Raft groups`;
     // The reachable groups may deliver changes for ever.

@@ -13,12 +13,12 @@ const watchForLoss = async (client: RecipeClient, { key, token }: Lease, signal:
   try {
     let isPresent = false;
     // The watch starts with the key's state, so it cannot miss an earlier change.
-    const options = { key, expiries: true, initial: true, progressIntervalMs: RECIPE_PROGRESS_MS, signal } as const;
+    const options = { key, initial: true, progressIntervalMs: RECIPE_PROGRESS_MS, signal } as const;
     for await (const { changes, cursor, reset } of client.watch(options, { reloads: true, isPatient: true })) {
       if (reset) isPresent = false;
-      for (const { kind, version } of changes) {
+      for (const { expired, version } of changes) {
         const order = compareVersions(version, token);
-        if (order > 0 || (order === 0 && kind === 'expire')) return true;
+        if (order > 0 || (order === 0 && expired)) return true;
         isPresent ||= order === 0;
       }
       // Until there is a cursor, the key may still arrive.

@@ -3,7 +3,7 @@ import { invalidArgument } from './errors.js';
 import { binaryText } from './key-order.js';
 import type { ScanRange } from './scan-pages.js';
 import type { Bytes, KeyRange } from './types.js';
-import { keyText } from './values.js';
+import { invalidKey } from './values.js';
 
 const BOUNDS = ['gte', 'gt', 'lte', 'lt'] as const;
 
@@ -29,15 +29,17 @@ export const checkBounds = (range: ScanRange, given: KeyRange): void => {
   const low = range.startExclusive ? 'gt' : 'gte';
   const high = range.endInclusive ? 'lte' : 'lt';
   const refuseBound = (name: string, bound: Uint8Array): never => {
-    throw invalidArgument(
-      `${name} ${keyText(bound)} lacks the prefix ${keyText(range.prefix)}, and so would select all of its keys or ` +
-        'none. A bound is a whole key: put the prefix before it',
+    throw invalidKey(
+      `${name} lacks the prefix, and so would select all of its keys or none. A bound is a whole key: put the prefix ` +
+        'before it',
+      bound,
     );
   };
   if (start !== '' && !start.startsWith(prefix!)) refuseBound(low, range.start!);
   if (end === undefined) return;
   if (!end.startsWith(prefix!) && end !== successorOf(prefix!)) refuseBound(high, range.end!);
   if (start <= end) return;
-  const bounds = `${low} ${keyText(range.start!)} is above ${high} ${keyText(range.end!)}`;
-  throw invalidArgument(`${bounds}, which would select no key. The lower bound is ${low}, also with reverse`);
+  throw invalidArgument(
+    `${low} is above ${high}, which would select no key. The lower bound is ${low}, also with reverse`,
+  );
 };

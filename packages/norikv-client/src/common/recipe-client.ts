@@ -2,14 +2,14 @@ import type { FeedPolicy } from './change-feed.js';
 import type { ClientScope } from './client-scope.js';
 import type { LockSession } from './lock-session.js';
 import type { Bytes, DeleteOptions, DeleteResult } from './types.js';
-import type { ChangeOrExpiry, ExpiryWatchOptions, Watch } from './watch-types.js';
+import type { Watch, WatchOptions } from './watch-types.js';
 
 /** A client, as its locks and live maps see it. */
 export interface RecipeClient {
   readonly scope: ClientScope;
   readonly locks: LockSession;
   delete(key: Bytes, options: DeleteOptions): Promise<DeleteResult>;
-  watch(options: Partial<ExpiryWatchOptions>, policy: FeedPolicy): Watch<ChangeOrExpiry>;
+  watch(options: WatchOptions, policy: FeedPolicy): Watch;
 }
 
 /** Locks and live maps notice a lost stream after three of these. */

@@ -5,7 +5,7 @@ import type { OperationRow } from '../operation.js';
 import { toKeepTtl, toTtl, toVersion } from './checks.js';
 import { invalidArgument, NoriError } from './errors.js';
 import type { Bytes, VersionLike } from './types.js';
-import { withKeys } from './values.js';
+import { invalidKey } from './values.js';
 
 const NO_BYTES = new Uint8Array(0);
 const LONE_SURROGATE = /\p{Surrogate}/u;
@@ -58,7 +58,7 @@ export const rowBuilders = (memory: Memory) => {
     }
   };
 
-  /** Converts a key or a scan bound. */
+  /** Converts a key, a value or a scan bound. */
   const toBytes = (name: string, bytes: Bytes): Uint8Array => {
     if (typeof bytes !== 'string') return copyOf(name, bytes);
     const utf8 = memory.encode(bytes);
@@ -66,7 +66,7 @@ export const rowBuilders = (memory: Memory) => {
     // UTF-8 encodes every lone surrogate as the same replacement character.
     throw invalidArgument(
       `${name} contains a lone surrogate, as in a string truncated inside an emoji. ` +
-        'UTF-8 cannot encode it, so different keys would collide',
+        'UTF-8 cannot encode it, so nothing was sent. To replace it, call toWellFormed()',
     );
   };
 
@@ -74,17 +74,16 @@ export const rowBuilders = (memory: Memory) => {
     const bytes = toBytes('key', key);
     if (bytes.length < LIMITS.keyBytesMin) throw invalidArgument('The key is empty; it must have at least 1 byte');
     if (bytes.length > LIMITS.keyBytesMax) {
-      throw invalidArgument(withKeys(`The key has ${bytes.length} bytes; the limit is ${LIMITS.keyBytesMax}`, [key]));
+      throw invalidKey(`The key has ${bytes.length} bytes; the limit is ${LIMITS.keyBytesMax}`, key);
     }
     return bytes;
   };
 
-  /** A lone surrogate in a value becomes U+FFFD, as in any UTF-8 encoder. */
   const toValue = (value: Bytes, key?: Bytes): Uint8Array => {
-    const bytes = typeof value === 'string' ? memory.encode(value) : copyOf('value', value);
+    const bytes = toBytes('value', value);
     if (bytes.length > LIMITS.valueBytesMax) {
       const message = `The value has ${bytes.length} bytes; the limit is ${LIMITS.valueBytesMax}`;
-      throw invalidArgument(withKeys(message, key ? [key] : []));
+      throw invalidKey(message, key);
     }
     return bytes;
   };
@@ -102,6 +101,7 @@ export const rowBuilders = (memory: Memory) => {
     if (ifAbsent !== undefined && typeof ifAbsent !== 'boolean')
       throw invalidArgument('ifAbsent must be true or false');
     if (ifAbsent && ifVersion !== undefined) throw invalidArgument('ifAbsent and ifVersion are mutually exclusive');
+    if (ifAbsent && keepTtl) throw invalidArgument('ifAbsent and keepTtl are mutually exclusive; use ttlMs');
     const row: OperationRow = {
       kind: OPERATION_KIND.put,
       key: toKey(key),

@@ -2,6 +2,7 @@
 import { type KeyRangeFields, LIMITS, type ScanRequestFields } from 'norikv-protocol';
 import { checkFlag, toConsistency, toMaxStaleness } from './checks.js';
 import { invalidArgument } from './errors.js';
+import { binaryText } from './key-order.js';
 import type { AnyFormat, Bytes, KeyScanOptions, ScanEntry } from './types.js';
 
 const NO_BYTES = new Uint8Array(0);
@@ -56,17 +57,18 @@ export const toBound = (toBytes: ToBytes, name: string, bound: Bytes): Uint8Arra
 
 /** @throws NoriError `INVALID_ARGUMENT` */
 export const scanRange = (options: AnyFormat<KeyScanOptions>, toBytes: ToBytes): ScanRange => {
-  const { prefix, gte, gt, lte, lt } = options;
-  if (gte !== undefined && gt !== undefined) throw invalidArgument('gte and gt are mutually exclusive');
-  if (lte !== undefined && lt !== undefined) throw invalidArgument('lte and lt are mutually exclusive');
-  const start = gte === undefined ? gt : gte;
-  const end = lte === undefined ? lt : lte;
+  const [prefix = NO_BYTES, gte, gt, lte, lt] = (['prefix', 'gte', 'gt', 'lte', 'lt'] as const).map((name) =>
+    options[name] === undefined ? undefined : toBound(toBytes, name, options[name]),
+  );
+  // Of two bounds the narrower applies, so that a scan of a key format's range can continue after a key.
+  const startExclusive = gt !== undefined && (gte === undefined || binaryText(gt) >= binaryText(gte));
+  const endInclusive = lte !== undefined && (lt === undefined || binaryText(lte) < binaryText(lt));
   return {
-    prefix: prefix === undefined ? NO_BYTES : toBound(toBytes, 'prefix', prefix),
-    start: start === undefined ? undefined : toBound(toBytes, gt === undefined ? 'gte' : 'gt', start),
-    end: end === undefined ? undefined : toBound(toBytes, lt === undefined ? 'lte' : 'lt', end),
-    startExclusive: gt !== undefined,
-    endInclusive: lte !== undefined,
+    prefix,
+    start: startExclusive ? gt : gte,
+    end: endInclusive ? lte : lt,
+    startExclusive,
+    endInclusive,
     reverse: checkFlag('reverse', options.reverse),
     consistency: toConsistency(options.consistency),
     maxStalenessMs: toMaxStaleness(options),

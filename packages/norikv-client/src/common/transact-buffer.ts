@@ -1,8 +1,8 @@
 // The writes and conditions of one run of a `transact` function. clients/views.md has the rules.
 import type { TxnCheckFields, TxnWriteFields } from 'norikv-protocol';
-import { invalidArgument, NoriError } from './errors.js';
+import { NoriError } from './errors.js';
 import { binaryText } from './key-order.js';
-import { keyDetail, keyText, toText } from './values.js';
+import { invalidKey, keyDetail, toText } from './values.js';
 
 type Increment = Extract<TxnWriteFields, { kind: 'increment' }>;
 
@@ -37,9 +37,11 @@ const merge = (first: TxnWriteFields, second: TxnWriteFields): TxnWriteFields | 
   }
   if (second.kind === 'delete' || !second.keepTtl) return second;
   if (first.kind === 'put') return { ...first, value: second.value };
-  if (first.kind === 'increment') return undefined;
-  return { ...second, ttlMs: first.kind === 'touch' ? first.ttlMs : 0, keepTtl: false };
+  return first.kind === 'touch' ? { ...second, ttlMs: first.ttlMs, keepTtl: false } : undefined;
 };
+
+const needsKey = (write: TxnWriteFields): boolean =>
+  write.kind === 'touch' || (write.kind === 'put' && write.keepTtl === true);
 
 /** The value after an increment as a node computes it, or the error. `stored` is undefined for an absent key. */
 export const incremented = (
@@ -48,15 +50,11 @@ export const incremented = (
 ): Uint8Array | NoriError => {
   const text = stored ? (toText(stored) ?? '') : '0';
   if (!/^-?\d{1,20}$/.test(text) || !isInt64(BigInt(text))) {
-    return new NoriError(
-      'NOT_A_NUMBER',
-      `The incremented key ${keyText(key)} does not hold a 64-bit integer`,
-      keyDetail(key),
-    );
+    return new NoriError('NOT_A_NUMBER', 'The incremented key does not hold a 64-bit integer', keyDetail(key));
   }
   const value = BigInt(text) + by;
   if (isInt64(value) && value >= (min ?? value) && value <= (max ?? value)) return new TextEncoder().encode(`${value}`);
-  return new NoriError('OUT_OF_RANGE', `The increment of key ${keyText(key)} would leave its bounds`, keyDetail(key));
+  return new NoriError('OUT_OF_RANGE', 'The increment would leave its bounds', keyDetail(key));
 };
 
 /**
@@ -84,7 +82,7 @@ export class TransactBuffer {
     } else if (check.kind !== (kind === 'delete' ? 'absent' : 'present')) {
       this.rejection ??= new NoriError(
         check.kind === 'absent' ? 'ALREADY_EXISTS' : 'VERSION_MISMATCH',
-        `The check of key ${keyText(check.key)} does not hold after the transaction's own ${kind}`,
+        `The check does not hold after the transaction's own ${kind}`,
         keyDetail(check.key),
       );
     }
@@ -97,13 +95,13 @@ export class TransactBuffer {
     const earlier = this.writes.get(id);
     const merged = earlier === undefined ? write : this.#merge(earlier, write);
     if (merged === undefined) {
-      const what = `The ${kind} of key ${keyText(key)} cannot follow its ${earlier!.kind}`;
-      throw invalidArgument(`${what} in one transaction. Read first, and then put the result`);
+      const what = `The ${kind} of a key cannot follow its ${earlier!.kind} in one transaction`;
+      throw invalidKey(`${what}. Read first, and then put the result`, key);
     }
     this.writes.set(id, merged);
+    // The write that replaces a touch or a put with keepTtl must fail for an absent key too.
+    if (earlier !== undefined && needsKey(earlier) && !needsKey(merged)) this.#require({ kind: 'present', key });
     if (kind === 'touch') return;
-    // A touch fails if the key is absent, which the write that replaces it would not.
-    if (earlier?.kind === 'touch') this.#require({ kind: 'present', key });
     if (this.#isWrittenSinceCheck?.has(id)) this.#isWrittenSinceCheck.set(id, true);
   }
 
@@ -113,6 +111,14 @@ export class TransactBuffer {
   }
 
   #merge(first: TxnWriteFields, second: TxnWriteFields): TxnWriteFields | undefined {
+    if (first.kind === 'delete' && second.kind === 'put' && second.keepTtl) {
+      this.rejection ??= new NoriError(
+        'VERSION_MISMATCH',
+        'A put with keepTtl follows the delete of its key',
+        keyDetail(first.key),
+      );
+      return first;
+    }
     if (second.kind !== 'increment' || first.kind === 'increment' || first.kind === 'touch')
       return merge(first, second);
     const isPut = first.kind === 'put';

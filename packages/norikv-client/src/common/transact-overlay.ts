@@ -1,10 +1,9 @@
 // Shows a scan the writes that its `transact` function has buffered. clients/views.md has the rules.
 import { type KeyRangeFields, LIMITS, type TxnWriteFields } from 'norikv-protocol';
-import { invalidArgument } from './errors.js';
 import { binaryText, coverTest, rangeTest } from './key-order.js';
 import type { ScanPage, ScanRange, ScanSource } from './scan-pages.js';
 import type { ScanEntry } from './types.js';
-import { keyText } from './values.js';
+import { invalidKey } from './values.js';
 
 export type CoveredPage = ScanPage & { readonly covered: KeyRangeFields };
 
@@ -41,8 +40,9 @@ export const overlaidPages = (
   const keysOnly = range.keysOnly || countOnly;
   const [, increment] = ahead.find(([, { kind }]) => kind === 'increment') ?? [];
   if (increment !== undefined && (withExpiry || !keysOnly)) {
-    throw invalidArgument(
-      `The transaction has incremented key ${keyText(increment.key)}. Read first, and then increment`,
+    throw invalidKey(
+      'The transaction has incremented a key of this range. Read first, and then increment',
+      increment.key,
     );
   }
   // Only the keys show whether a put adds one.

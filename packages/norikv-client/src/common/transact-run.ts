@@ -1,4 +1,5 @@
 import {
+  KEEP_TTL_OF_ABSENT_KEY,
   type KeyRangeFields,
   LIMITS,
   type TxnCheckFields,
@@ -14,7 +15,7 @@ import { incremented, TransactBuffer } from './transact-buffer.js';
 import { type CoveredPage, overlaidPages } from './transact-overlay.js';
 import { outOfRange } from './transactions.js';
 import type { OperationOptions, Version } from './types.js';
-import { keyDetail, keyText } from './values.js';
+import { invalidKey, keyDetail } from './values.js';
 import { EMPTY_TXN, ignore, openedView, readInParts, type ViewHost } from './view-reader.js';
 
 type Read = TxnReadFields | undefined;
@@ -30,7 +31,6 @@ interface Batch {
 /** What a run tells the node that opens its view, so that the node can queue it behind conflicting transactions. */
 export type QueueHints = Pick<TxnFields, 'run' | 'contended'>;
 
-const KEYS_NAMED_MAX = 5;
 const ALL_KEYS = new Uint8Array(0);
 
 /** The bytes that name a range's contention queue on the nodes. */
@@ -39,12 +39,13 @@ const hintOf = ({ prefix, start }: ScanRange): Uint8Array => (prefix.length > 0 
 const onlyKeyOf = ({ start, end }: ScanRange): Uint8Array | undefined =>
   start?.length && end && binaryText(start) === binaryText(end) ? start : undefined;
 
-const keysText = (keys: readonly Uint8Array[]): string =>
-  `key ${keys.slice(0, KEYS_NAMED_MAX).map(keyText).join(' or ')}${keys.length > KEYS_NAMED_MAX ? ' or another' : ''}`;
-
-const rangeText = ({ prefix, start, end }: ScanRange): string =>
-  (prefix.length > 0 ? `prefix ${keyText(prefix)}` : 'all keys') +
-  `${start ? ` from ${keyText(start)}` : ''}${end ? ` to ${keyText(end)}` : ''}`;
+/** @param hint the key, or the prefix or lower bound of the range */
+const conflictOn = (subject: 'key' | 'range', hint: Uint8Array, why: string): NoriError =>
+  new NoriError(
+    'CONFLICT',
+    `Conflict on a ${subject} that the function has read: ${why}`,
+    hint.length > 0 ? keyDetail(hint) : {},
+  );
 
 const refuseUnawaited = (): never => {
   throw invalidArgument('The promise of a read of tx was used as its result. Add await');
@@ -175,7 +176,7 @@ export class TransactRun {
     if (write?.kind === 'delete') return undefined;
     if (write?.kind === 'put') return { value: new Uint8Array(write.value), version: undefined };
     if (write?.kind === 'increment' && !this.#reads.has(id)) {
-      throw invalidArgument(`The transaction has incremented key ${keyText(key)}. Read first, and then increment`);
+      throw invalidKey('The transaction has incremented this key. Read first, and then increment', key);
     }
     if (!this.#reads.has(id)) this.#reads.set(id, this.#enqueue(key, id));
     const read = await this.#reads.get(id);
@@ -206,7 +207,7 @@ export class TransactRun {
       this.#ranges.push({ covered: page.covered, range });
       return page as CoveredPage;
     } catch (error) {
-      throw this.#fail(error as NoriError, hintOf(range), rangeText(range));
+      throw this.#fail(error as NoriError, hintOf(range), 'range');
     }
   }
 
@@ -257,20 +258,20 @@ export class TransactRun {
       const why = `The range or a leader has changed, or the run exceeded its limit of ${LIMITS.txnViewMsMax / 1000} s`;
       const { range } = this.#ranges[index]!;
       this.contended = hintOf(range);
-      return new NoriError('CONFLICT', `Conflict on ${rangeText(range)}: ${why}`);
+      return conflictOn('range', this.contended, why);
     }
     const { key, kind } = (reason === 'check' ? checks : writes)[index]!;
-    const subject = keysText([key]);
     const isOutdated = reason === 'check' && index < checks.length - this.buffer.checks.length;
     if (isOutdated) {
       this.contended = key;
-      return new NoriError('CONFLICT', `Conflict on ${subject}`);
+      return conflictOn('key', key, 'Another write has changed it');
     }
     if (reason === 'bounds') {
-      const message = `The increment of ${subject} would leave its bounds, so nothing was written`;
+      const message = 'The increment would leave its bounds, so nothing was written';
       return outOfRange(message, key, current, expiresAtMs, this.#host.scope.clock);
     }
-    const what = reason === 'check' ? `The check of ${subject} does not hold` : `The touched ${subject} does not exist`;
+    if (kind === 'put') return new NoriError('VERSION_MISMATCH', KEEP_TTL_OF_ABSENT_KEY, keyDetail(key));
+    const what = reason === 'check' ? 'A check does not hold' : 'The touched key does not exist';
     const code = kind === 'absent' ? 'ALREADY_EXISTS' : 'VERSION_MISMATCH';
     return new NoriError(code, `${what}, so nothing was written`, {
       ...keyDetail(key),
@@ -299,7 +300,7 @@ export class TransactRun {
       this.#opening ??= found;
       return await found;
     } catch (error) {
-      throw this.#fail(error as NoriError, keys[0]!, keysText(keys));
+      throw this.#fail(error as NoriError, keys[0]!, 'key');
     }
   }
 
@@ -314,10 +315,9 @@ export class TransactRun {
     return response;
   }
 
-  #fail(error: NoriError, hint: Uint8Array, subject: string): NoriError {
-    const { code, message, details } = error;
+  #fail(error: NoriError, hint: Uint8Array, subject: 'key' | 'range'): NoriError {
     this.contended ??= hint;
-    this.failure ??= code === 'CONFLICT' ? new NoriError(code, `Conflict on ${subject}: ${message}`, details) : error;
+    this.failure ??= error.code === 'CONFLICT' ? conflictOn(subject, hint, error.message) : error;
     return this.failure;
   }
 }

@@ -68,7 +68,8 @@ export const runTransact = async <Result>(
     const why = causes.filter(Boolean).join('. ') || state;
     const message = `The transaction did not commit within ${timeoutMs} ms, and wrote nothing. ${why}`;
     const cause = conflict ?? failure;
-    timeout = new NoriError('DEADLINE_EXCEEDED', message, failure?.details, cause && { cause });
+    const details = { ...failure?.details, key: cause?.details.key };
+    timeout = new NoriError('DEADLINE_EXCEEDED', message, details, cause && { cause });
     return timeout;
   };
   const timeLeft = (neededMs = 0): number => {

@@ -25,7 +25,7 @@ export type TxnWrite =
       readonly key: Bytes;
       /** The time to live in milliseconds. Default: no expiry. */
       readonly ttlMs?: number | undefined;
-      /** Keep the key's expiry, instead of a `ttlMs`. An absent key gets none. */
+      /** Keep the key's expiry, instead of a `ttlMs`. The write fails if the key does not exist. */
       readonly keepTtl?: boolean | undefined;
     })
   | { readonly type: 'delete'; readonly key: Bytes }

@@ -72,7 +72,7 @@ export interface CurrentReadOptions extends OperationOptions {
 export interface PutOptions extends OperationOptions {
   /** The time to live in milliseconds, a positive integer. Default: no expiry. */
   readonly ttlMs?: number | undefined;
-  /** Keep the key's expiry, instead of a `ttlMs`. An absent key gets none. */
+  /** Keep the key's expiry, instead of a `ttlMs`. The write fails if the key does not exist. */
   readonly keepTtl?: boolean | undefined;
   /** Write only if the key does not exist; otherwise `ALREADY_EXISTS`. */
   readonly ifAbsent?: boolean;
@@ -150,7 +150,7 @@ export type BatchOperation =
       readonly key: Bytes;
       /** The time to live in milliseconds. Default: no expiry. */
       readonly ttlMs?: number | undefined;
-      /** Keep the key's expiry, instead of a `ttlMs`. An absent key gets none. */
+      /** Keep the key's expiry, instead of a `ttlMs`. The write fails if the key does not exist. */
       readonly keepTtl?: boolean | undefined;
       /** Write only if the key does not exist; otherwise `ALREADY_EXISTS`. */
       readonly ifAbsent?: boolean;

@@ -17,7 +17,7 @@ import type {
   UpdateAction,
   UpdateOptions,
 } from './types.js';
-import { decodeValue, encodeJson, keyDetail, keyText } from './values.js';
+import { decodeValue, encodeJson, invalidKey, keyDetail } from './values.js';
 
 const BACKOFF_MIN_MS = 4;
 const BACKOFF_MAX_MS = 100;
@@ -63,8 +63,8 @@ export const runUpdate = async (
   const timedOut = (): NoriError =>
     new NoriError(
       'DEADLINE_EXCEEDED',
-      `The update was not applied within ${timeoutMs} ms; other writes changed the key ${conflicts} times` +
-        `. Key: ${keyText(key)}`,
+      `The update was not applied within ${timeoutMs} ms; other writes changed the key ${conflicts} times`,
+      keyDetail(key),
     );
   const timeLeft = (neededMs = 0): number => {
     const leftMs = Math.ceil(deadlineMs - clock.now());
@@ -137,9 +137,10 @@ export const jsonUpdater = <T>(key: Bytes, updater: ActionUpdater<T, T>): Update
     if (value === KEEP || value === DELETE || value === undefined) return value as UpdateAction;
     const text = encodeJson(key, value);
     if (typeof current !== 'object' || current === null || /^[[{]/.test(text)) return text;
-    throw invalidArgument(
-      `The update function returned null or a scalar for the object or array at key ${keyText(key)}, and it was not ` +
-        'written. Return the whole value, KEEP or DELETE. To change its type, use update',
+    throw invalidKey(
+      'The update function returned null or a scalar for an object or array, and it was not written. Return the whole ' +
+        'value, KEEP or DELETE. To change its type, use update',
+      key,
     );
   };
 };

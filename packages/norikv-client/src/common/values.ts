@@ -1,7 +1,7 @@
 // Converts values and keys to and from text and JSON.
 
 import { parseJson, stringifyJson } from 'nori-observe/json';
-import { errorText, invalidArgument, NoriError, shortened, valueText } from './errors.js';
+import { detailsOf, errorText, invalidArgument, NoriError, valueText } from './errors.js';
 import type { Bytes, Format, GetResult, PutValue, Version } from './types.js';
 
 /** @param expiresAtMs 0 if the key does not expire */
@@ -19,63 +19,43 @@ export const toText = (bytes: Uint8Array): string | undefined => {
   }
 };
 
-const KEY_TEXT_MAX = 100;
-const KEYS_NAMED_MAX = 3;
-
-/** Quotes, escapes and shortens a key for a message. One that is not UTF-8 is shown in hex. */
-export const keyText = (key: Bytes): string => {
-  const text = ArrayBuffer.isView(key) ? toText(key) : key;
-  if (text !== undefined || !ArrayBuffer.isView(key)) return shortened(valueText(text), KEY_TEXT_MAX);
-  const digits = Array.from(key.subarray(0, KEY_TEXT_MAX), (byte) => byte.toString(16).padStart(2, '0'));
-  return shortened(`0x${digits.join('')}`, KEY_TEXT_MAX);
-};
-
-/**
- * A node names no key, because its logs must not contain any. It gives the position of the write that has failed, if
- * there are several.
- */
-const failedKeys = (message: string, keys: readonly Bytes[]): readonly Bytes[] => {
-  const failed = keys[Number(/\((?:write|operation) (\d+)/.exec(message)?.[1])];
-  return failed ? [failed] : keys;
-};
-
 /** For the details of an error about one key. */
 export const keyDetail = (key: Bytes): { key: Bytes } => ({
-  key: typeof key === 'string' ? key : (toText(key) ?? new Uint8Array(key)),
+  key: ArrayBuffer.isView(key) ? (toText(key) ?? new Uint8Array(key)) : key,
 });
 
+/** An `INVALID_ARGUMENT` about one key. */
+export const invalidKey = (message: string, key: Bytes | undefined): NoriError =>
+  new NoriError('INVALID_ARGUMENT', message, key === undefined ? {} : keyDetail(key));
+
+/** The errors of a write, whose position a node omits if it is the only one. */
 const CONDITION_CODES = ['VERSION_MISMATCH', 'ALREADY_EXISTS', 'OUT_OF_RANGE', 'NOT_A_NUMBER'];
 
-/** The {@link keyDetail} of a node's error, if a condition or increment has failed. `keys` are as in {@link withKeys}. */
-export const conditionKey = (code: string, message: string, keys: readonly Bytes[]): { key?: Bytes } =>
-  CONDITION_CODES.includes(code) && keys.length > 0 ? keyDetail(failedKeys(message, keys)[0]!) : {};
-
 /**
- * Appends the key of a failed request to its message.
+ * The {@link keyDetail} of a failed request. A node names no key, but gives the position of the write that has failed,
+ * if there are several. Without one, an error about several keys has none.
  *
  * @param keys those of the request, starting with its writes
  */
-export const withKeys = (message: string, keys: readonly Bytes[]): string => {
-  const named = failedKeys(message, keys);
-  const texts = [...new Set(named.slice(0, KEYS_NAMED_MAX).map(keyText))];
-  if (named.length > KEYS_NAMED_MAX) texts.push('…');
-  return texts.length === 0
-    ? message
-    : `${message.replace(/\.$/, '')}. Key${texts.length > 1 ? 's' : ''}: ${texts.join(', ')}`;
+export const failedKey = (code: string, message: string, keys: readonly Bytes[]): { key?: Bytes } => {
+  const failed = keys[Number(/\((?:write|operation) (\d+)/.exec(message)?.[1])];
+  if (failed !== undefined) return keyDetail(failed);
+  const hasOneKey = CONDITION_CODES.includes(code) || keys.every((key) => `${key}` === `${keys[0]}`);
+  return keys.length > 0 && hasOneKey ? keyDetail(keys[0]!) : {};
 };
 
-/** Returns a function that rethrows an error {@link withKeys}. `transact` itself names the key of a conflict. */
+/** Returns a copy of a request's error with its {@link failedKey}. */
+export const withKey = (error: NoriError, keys: readonly Bytes[]): NoriError => {
+  const { code, message, cause } = error;
+  const details = { ...detailsOf(error), ...failedKey(code, message, keys) };
+  return new NoriError(code, message, details, cause === undefined ? {} : { cause });
+};
+
+/** Returns a function that rethrows an error {@link withKey}. `transact` itself finds the key of a conflict. */
 export const namingKeys =
   (keys: readonly Bytes[]) =>
   (error: unknown): never => {
-    if (!(error instanceof NoriError) || error.code === 'CONFLICT') throw error;
-    const { code, message, details, cause } = error;
-    throw new NoriError(
-      code,
-      withKeys(message, keys),
-      { ...details, ...conditionKey(code, message, keys) },
-      cause === undefined ? {} : { cause },
-    );
+    throw error instanceof NoriError && error.code !== 'CONFLICT' ? withKey(error, keys) : error;
   };
 
 /** Checks the option `as`. Returns undefined for bytes. */
@@ -92,9 +72,9 @@ export const decodeValue = (key: Bytes, value: Uint8Array, format: Format | unde
   try {
     text = UTF8.decode(value);
     return format === 'text' ? text : parseJson(text[0] === '\ufeff' ? text.slice(1) : text);
-  } catch (cause) {
-    const what = `The value is not valid ${text === undefined ? 'UTF-8' : 'JSON'} at key ${keyText(key)}`;
-    throw new NoriError('INVALID_ARGUMENT', `${what} (${errorText(cause)}); read it as bytes`, {}, { cause });
+  } catch {
+    // The parser's own error quotes the value.
+    throw invalidKey(`The value is not valid ${text === undefined ? 'UTF-8' : 'JSON'}; read it as bytes`, key);
   }
 };
 
@@ -113,7 +93,7 @@ interface Keyed {
 export const decodeKeyed = (entry: Keyed, format: Format | undefined): { readonly key: Bytes } => {
   if (format === undefined) return entry;
   const key = toText(entry.key);
-  if (key === undefined) throw invalidArgument(`The key ${keyText(entry.key)} is not valid UTF-8; read it as bytes`);
+  if (key === undefined) throw invalidKey('The key is not valid UTF-8; read it as bytes', entry.key);
   const { value } = entry;
   const isNull = format === 'json' && value?.length === 0;
   return { ...entry, key, ...(value && { value: isNull ? null : decodeValue(key, value, format) }) };
@@ -123,15 +103,13 @@ export const decodeKeyed = (entry: Keyed, format: Format | undefined): { readonl
 export const encodeJson = (key: Bytes, value: unknown): string => {
   const entry = value as Partial<GetResult> | null | undefined;
   if (entry?.version?.term !== undefined && entry.version.index !== undefined && 'value' in entry) {
-    throw invalidArgument(
-      `The value for key ${keyText(key)} is an entry, and was not written. Pass its value, or wrap it as { entry }`,
-    );
+    throw invalidKey('The value is an entry, and was not written. Pass its value, or wrap it as { entry }', key);
   }
   try {
     return stringifyJson(value);
   } catch (cause) {
-    const message = `The value for key ${keyText(key)} has no JSON form (${errorText(cause)}); it was not written`;
-    throw new NoriError('INVALID_ARGUMENT', message, {}, { cause });
+    const message = `The value has no JSON form (${errorText(cause)}); it was not written`;
+    throw new NoriError('INVALID_ARGUMENT', message, keyDetail(key), { cause });
   }
 };
 

@@ -5,14 +5,15 @@ import { invalidArgument } from './errors.js';
 import { checkPrefix } from './range-checks.js';
 import { unpooledRows } from './rows.js';
 import type { Bytes } from './types.js';
-import type { ExpiryWatchOptions } from './watch-types.js';
+import type { WatchOptions } from './watch-types.js';
 
 /** The fields of a `WatchRequest`. */
 export interface WatchRequest {
   readonly keys: Uint8Array[];
   readonly prefixes: Uint8Array[];
   readonly initial: boolean;
-  readonly expiries: boolean;
+  /** Asks the node to tell an expiry from another delete. */
+  readonly expiries: true;
   readonly partial: boolean;
   /** Empty for none. */
   readonly cursor: string;
@@ -41,8 +42,8 @@ const toCursor = (cursor: unknown, initial: boolean): string => {
 };
 
 /** @throws NoriError `INVALID_ARGUMENT` */
-export const toWatchRequest = (options: Partial<ExpiryWatchOptions>): WatchRequest => {
-  const { initial = false, expiries = false, partial = false } = options;
+export const toWatchRequest = (options: WatchOptions): WatchRequest => {
+  const { initial = false, partial = false } = options;
   const { progressIntervalMs = LIMITS.watchProgressMsDefault } = options;
   const keys = listOf('keys', options.key, options.keys);
   const prefixes = listOf('prefixes', options.prefix, options.prefixes);
@@ -51,14 +52,13 @@ export const toWatchRequest = (options: Partial<ExpiryWatchOptions>): WatchReque
     throw invalidArgument(`The watch has ${count} keys and prefixes; the limit is ${LIMITS.watchRangesMax}`);
   }
   if (typeof initial !== 'boolean') throw invalidArgument('initial must be true or false');
-  if (typeof expiries !== 'boolean') throw invalidArgument('expiries must be true or false');
   if (typeof partial !== 'boolean') throw invalidArgument('partial must be true or false');
   checkInteger('progressIntervalMs', progressIntervalMs, LIMITS.watchProgressMsMin, LIMITS.watchProgressMsMax);
   return {
     keys: keys.map(unpooledRows.toKey),
     prefixes: count === 0 ? [new Uint8Array(0)] : prefixes.map(toPrefix),
     initial,
-    expiries,
+    expiries: true,
     partial,
     cursor: toCursor(options.cursor, initial),
     progressIntervalMs,

@@ -34,12 +34,6 @@ export interface WatchOptions extends WatchRanges {
   readonly signal?: AbortSignal | undefined;
 }
 
-/** Options of a `watch` that may deliver expiries. */
-export interface ExpiryWatchOptions extends WatchOptions {
-  /** Also deliver a change of kind `expire` when a key expires. */
-  readonly expiries: boolean | undefined;
-}
-
 /** A change that could not be decoded as `as` asked. Reading the change's `value`, or its binary `key`, throws. */
 export interface InvalidChange {
   /** The `INVALID_ARGUMENT` that says why. */
@@ -50,7 +44,10 @@ export interface InvalidChange {
   readonly value: ResultBytes | undefined;
 }
 
-/** A change of one key. An increment is a put. A touch changes only the expiry, and keeps the version. */
+/**
+ * A change of one key. An increment is a put. A touch changes only the expiry, and keeps the version. A key that
+ * expires is a delete with `expired`, and with the version and expiry of the expired value.
+ */
 export type Change<Value = ResultBytes, Key = ResultBytes> = {
   readonly key: Key;
   readonly version: Version;
@@ -58,25 +55,14 @@ export type Change<Value = ResultBytes, Key = ResultBytes> = {
   readonly expiresAtMs?: number;
   /** Only with `as`: the key or value could not be decoded. */
   readonly invalid?: InvalidChange;
-} & ({ readonly kind: 'put'; readonly value: Value } | { readonly kind: 'delete' | 'touch'; readonly value?: never });
-
-/** A key has expired. Only a watch with `expiries` has these. The version and expiry are those of the expired value. */
-export interface ExpireChange<Key = ResultBytes> {
-  readonly kind: 'expire';
-  readonly key: Key;
-  readonly version: Version;
-  /** When the key expired, in Unix milliseconds. */
-  readonly expiresAtMs: number;
-  /** Only with `as`: the key is not valid UTF-8. */
-  readonly invalid?: InvalidChange;
-  readonly value?: never;
-}
-
-/** A change of a watch with `expiries`. */
-export type ChangeOrExpiry<Value = ResultBytes, Key = ResultBytes> = Change<Value, Key> | ExpireChange<Key>;
+} & (
+  | { readonly kind: 'put'; readonly value: Value; readonly expired?: never }
+  | { readonly kind: 'touch'; readonly value?: never; readonly expired?: never }
+  | { readonly kind: 'delete'; readonly value?: never; readonly expired?: true }
+);
 
 /** One step of a watch. */
-export interface WatchBatch<C extends ChangeOrExpiry<unknown, Bytes> = Change> {
+export interface WatchBatch<C extends Change<unknown, Bytes> = Change> {
   /** Possibly none. Those of one key are in order. */
   readonly changes: C[];
   /** The position after this batch. Undefined until the initial state is complete. */
@@ -94,8 +80,8 @@ export interface WatchBatch<C extends ChangeOrExpiry<unknown, Bytes> = Change> {
 }
 
 /** The batches of a watch. It can be consumed once. */
-export interface Watch<C extends ChangeOrExpiry<unknown, Bytes> = Change> {
-  /** Waits for the next batch. The first call starts the watch. */
+export interface Watch<C extends Change<unknown, Bytes> = Change> {
+  /** Waits for the next batch. */
   next(): Promise<IteratorResult<WatchBatch<C>, void>>;
   /** Ends the watch, and any pending `next()`. Leaving a `for await` loop calls it. */
   return(): Promise<IteratorResult<WatchBatch<C>, void>>;

@@ -1,7 +1,7 @@
 import { OPERATION_KIND } from 'norikv-protocol';
 import { NoriError } from '../common/errors.js';
 import type { OperationOptions } from '../common/types.js';
-import { conditionKey, toEntry, withKeys } from '../common/values.js';
+import { toEntry, withKey } from '../common/values.js';
 import type { Call, Origin, Rpc } from './call.js';
 import type { CallContext } from './call-context.js';
 import { type BatchRow, batchRequest, type Identity, responses } from './messages.js';
@@ -122,15 +122,7 @@ export class Batches {
       streak.open = { call, members };
     };
     this.#start(rpc, streak, streak.traceparent, { onCall }).catch((error: unknown) => {
-      for (const { row, reject } of members) reject(error instanceof NoriError ? naming(error, row.key) : error);
+      for (const { row, reject } of members) reject(error instanceof NoriError ? withKey(error, [row.key]) : error);
     });
   }
 }
-
-const naming = ({ code, message, details, cause }: NoriError, key: Uint8Array): NoriError =>
-  new NoriError(
-    code,
-    withKeys(message, [key]),
-    { ...details, ...conditionKey(code, message, [key]) },
-    cause === undefined ? {} : { cause },
-  );

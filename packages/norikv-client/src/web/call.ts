@@ -1,6 +1,6 @@
 import { errorText, NoriError, type NoriErrorCode, type NoriErrorDetails } from '../common/errors.js';
 import { isDefinitive, isTransient, retryDelayMs } from '../common/retry.js';
-import { conditionKey, withKeys } from '../common/values.js';
+import { failedKey } from '../common/values.js';
 import type { CallContext, PendingCall } from './call-context.js';
 import type { Endpoint } from './endpoints.js';
 import { Exchange } from './exchange.js';
@@ -169,13 +169,12 @@ export class Call<Result> implements PendingCall {
     // The sender of a transaction or batch names its keys.
     const hasOneKey = method === 'Get' || method === 'Put' || method === 'Delete';
     const keys = hasOneKey && !this.#isEndpointWrong ? [key] : [];
-    const text = withKeys(message, keys);
     this.#end();
     this.#reject(
       new NoriError(
         isUnknown ? 'OUTCOME_UNKNOWN' : code,
-        isUnknown ? `The write may or may not have been applied. ${code}: ${text}` : text,
-        { attempts: this.#failover.attempts, ...details, ...conditionKey(code, message, keys) },
+        isUnknown ? `The write may or may not have been applied. ${code}: ${message}` : message,
+        { attempts: this.#failover.attempts, ...details, ...failedKey(code, message, keys) },
         cause === undefined ? {} : { cause },
       ),
     );

@@ -82,7 +82,15 @@ export class NoriClient extends BaseClient {
         this.#sendTxn(key, request, isWrite, options, activeTraceparent(), 0, via),
       ),
     );
-    const transactions = new Transactions((...args) => this.#sendTxn(...args), unpooledRows, scope);
+    const transactions = new Transactions(
+      (key, request, isWrite, options, traceparent = activeTraceparent(), queuedMs) => {
+        const send = (limits: OperationOptions): Promise<TxnResultFields> =>
+          this.#sendTxn(key, request, isWrite, limits, traceparent, queuedMs);
+        return isWrite ? this.#write(options, send) : send(options);
+      },
+      unpooledRows,
+      scope,
+    );
     super({
       scope,
       locks,
@@ -158,14 +166,23 @@ export class NoriClient extends BaseClient {
     const request = (identity: Identity) => putRequest(row, identity);
     const decode = (response: Uint8Array) => responses.put(response);
     const rpc = { method: 'Put', key: row.key, value: row.value, request, decode } as const;
-    return this.#batches.send(row, rpc, options, traceparent);
+    return this.#write(options, (limits) => this.#batches.send(row, rpc, limits, traceparent));
   }
 
   #delete(key: Bytes, options: DeleteOptions, traceparent: string, isBulk = false): Promise<DeleteResult> {
     const row = deleteRow(key, options.ifVersion);
     const request = (identity: Identity) => deleteRequest(row, identity);
     const decode = (response: Uint8Array) => responses.delete(response);
-    return this.#batches.send(row, { method: 'Delete', key: row.key, request, decode }, options, traceparent, isBulk);
+    const rpc = { method: 'Delete', key: row.key, request, decode } as const;
+    return this.#write(options, (limits) => this.#batches.send(row, rpc, limits, traceparent, isBulk));
+  }
+
+  #write<Result>(options: OperationOptions, send: (options: OperationOptions) => Promise<Result>): Promise<Result> {
+    const { watchStarts } = this.#scope;
+    const { signal } = options;
+    return watchStarts.isPending
+      ? watchStarts.hold(options, (timeoutMs) => send({ timeoutMs, signal }))
+      : send(options);
   }
 
   #updateHost(): UpdateHost {
@@ -183,7 +200,7 @@ export class NoriClient extends BaseClient {
     value: Uint8Array,
     isWrite: boolean,
     options: OperationOptions,
-    traceparent: string = activeTraceparent(),
+    traceparent: string,
     queuedMs = 0,
     context?: CallContext,
   ): Promise<TxnResultFields> {

@@ -18,6 +18,7 @@ import { EXPIRIES } from './coordination/expiries.js';
 import { JSON_VALUES } from './coordination/json.js';
 import { KEY_FORMATS } from './coordination/keys.js';
 import { contendForLock, LOCKS } from './coordination/locks.js';
+import { OWN_CLIENT } from './coordination/own-client.js';
 import { RANGES } from './coordination/ranges.js';
 import { CaseRunner } from './coordination/runner.js';
 import { SLIPS } from './coordination/slips.js';
@@ -172,7 +173,7 @@ describe.concurrent.each(LAYOUTS)('one node with %s', (layout, flags) => {
     ...KEY_FORMATS,
     ...VIEWS,
     ...COMPOSITION,
-    ...(isFirstLayout ? SLIPS : []),
+    ...(isFirstLayout ? [...SLIPS, ...OWN_CLIENT] : []),
     ...JSON_VALUES,
   ]) {
     testEach(each.name, { timeout: SCENARIO_TIMEOUT_MS, needs: each.needs }, (client, driver) =>

@@ -49,7 +49,7 @@ test.skipIf(isSkipped)(
         expectCode(await db.send({ op: 'delete', key: `${name}lock` }), 'OK');
         await lock.lost();
       }
-      await (await new Session(held).watch({ keys: [name], expiries: true })).fails('UNIMPLEMENTED');
+      await (await new Session(held).watch({ keys: [name] })).fails('UNIMPLEMENTED');
     }
   },
 );

@@ -1,9 +1,17 @@
 // The conformance driver of norikv-client (see clients/README.md). The first argument selects `index` or `web`.
-import { AsyncResource } from 'node:async_hooks';
 import { once } from 'node:events';
 import { createInterface } from 'node:readline';
+import { inspect } from 'node:util';
 import { formatVersion as toText } from '../../packages/norikv-client/dist/index.js';
-import { date, float, integer, keyFormat, tag, text as textPart } from '../../packages/norikv-client/dist/keys.js';
+import {
+  date,
+  float,
+  int64,
+  integer,
+  keyFormat,
+  tag,
+  text as textPart,
+} from '../../packages/norikv-client/dist/keys.js';
 
 const [entry, ...endpoints] = process.argv.slice(2);
 const { NoriClient, DELETE, KEEP } = await import(`../../packages/norikv-client/dist/${entry}.js`);
@@ -55,9 +63,6 @@ const locks = new Map();
 /** By the `cancelAs` of their calls. */
 const controllers = new Map();
 
-/** Runs a function in the context of no caller. */
-const detach = AsyncResource.bind((work) => work());
-
 /** The steps of `snapshot` and `transact` that are not reads. */
 const actions = {
   put: ({ key, value, ...options }, tx) => tx.put(bytes(key), bytes(value), options),
@@ -73,9 +78,12 @@ const actions = {
   },
   close: (_, snapshot) => snapshot.close(),
   fail: () => Promise.reject(Object.assign(new Error('The function failed'), { code: 'CALLBACK' })),
-  async outside({ request: { op, ...request }, always, inRuns = [1], detached }, _, db, run) {
-    const execute = () => operations[op](request, db);
-    if (always || inRuns.includes(run)) await (detached ? detach(execute) : execute());
+  async outside({ request: { op, ...request }, always, inRuns = [1] }, _, db, run) {
+    if (always || inRuns.includes(run)) await db.outside(() => operations[op](request, db));
+  },
+  async client({ request: { op, ...request } }, _, db) {
+    await operations[op](request, db);
+    if (op === 'watchOpen') await operations.watchNext(request);
   },
 };
 
@@ -92,18 +100,26 @@ const runSteps = async (steps, target, db, run) => {
   return results;
 };
 
-const KEY_PARTS = { '<text>': textPart, '<tag>': tag, '<integer>': integer, '<float>': float, '<date>': date };
+const KEY_PARTS = {
+  '<text>': textPart,
+  '<tag>': tag,
+  '<integer>': integer,
+  '<int64>': int64,
+  '<float>': float,
+  '<date>': date,
+};
 
 const operations = {
-  async keyFormat({ layout, parts = [], text, bounds, ...options }, db) {
+  async keyFormat({ layout, parts = [], text, bounds, delete: isDelete, ...options }, db) {
     const types = layout.flatMap((each) => /^<(.*)>$/.exec(each)?.[1] ?? []);
     const format = keyFormat(...layout.map((each) => KEY_PARTS[each] ?? each));
-    const convert = (part, at) =>
-      ({ integer: Number(part), float: Number(part), date: new Date(Number(part)) })[types[at]] ?? part;
+    const converters = { integer: Number, int64: BigInt, float: Number, date: (part) => new Date(Number(part)) };
+    const convert = (part, at) => (converters[types[at]] ?? String)(part);
     if (bounds === undefined)
       return { text: format.key(...(text === undefined ? parts.map(convert) : format.parse(text))) };
     const limits = Object.entries(bounds).map(([name, part]) => [name, convert(part, parts.length)]);
-    return { count: await db.count({ ...format.range(parts.map(convert), Object.fromEntries(limits)), ...options }) };
+    const range = { ...format.range(parts.map(convert), Object.fromEntries(limits)), ...options };
+    return isDelete ? { deleted: await db.deleteRange(range) } : { count: await db.count(range) };
   },
   async connect({ tls, caFile, caPem: ca, serverName, token, callback, consistency, ...options }, _, client) {
     tokens.set(client, token);
@@ -138,10 +154,11 @@ const operations = {
     const { deleted, version } = await db.delete(key, options);
     return { deleted, version: toText(version) };
   },
-  async update({ key, fail, action, outside, ...options }, db) {
+  async update({ key, fail, action, outside, client, ...options }, db) {
     const failure = new Error('The function failed');
     const increment = async (found) => {
       if (outside !== undefined) await actions.outside({ request: outside }, undefined, db, 1);
+      if (client !== undefined) await actions.client({ request: client }, undefined, db);
       if (fail) throw failure;
       if (action !== undefined) return action === 'keep' ? KEEP : DELETE;
       return String(found === undefined ? 1 : Number(Buffer.from(found.value).toString()) + 1);
@@ -301,21 +318,27 @@ const inSpan = async (traceparent, call) => {
 const running = new Set();
 for await (const line of createInterface({ input: process.stdin })) {
   const { id, op, client, cancelled, cancelAs, traceparent, ...request } = JSON.parse(line);
+  // In an update, `client` may be a request instead of a name.
+  const name = typeof client === 'object' ? void (request.client = client) : client;
   if (cancelled) request.signal = AbortSignal.abort();
   if (cancelAs !== undefined) {
     controllers.set(cancelAs, new AbortController());
     request.signal = controllers.get(cancelAs).signal;
   }
-  const response = inSpan(traceparent, () => operations[op](request, clients.get(client), client)).then(
+  const response = inSpan(traceparent, () => operations[op](request, clients.get(name), name)).then(
     (result) => ({ id, ...result }),
-    ({ code, message, details, runs }) => {
+    (error) => {
+      const { code, message, details, runs } = error;
       const { current, deleted, expiresAtMs, key, lastKey } = details ?? {};
       const keyed = {
         key: key && base64(key),
         current: current && toText(current),
         lastKey: lastKey && base64(lastKey),
       };
-      return { id, error: { code, message, deleted, expiresAtMs, runs, ...keyed } };
+      return {
+        id,
+        error: { code, message, logged: inspect(error, { depth: 9 }), deleted, expiresAtMs, runs, ...keyed },
+      };
     },
   );
   const written = response.then((result) => process.stdout.write(`${JSON.stringify(result)}\n`));

@@ -10,6 +10,7 @@ export interface Entry {
 
 export interface Change extends Entry {
   readonly kind: string;
+  readonly expired?: true;
   readonly key: string;
 }
 

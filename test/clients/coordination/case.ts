@@ -37,6 +37,9 @@ export const put = (key: string, value = key, ttlMs?: number): object => ({ type
 
 export const increment = (key: string, more: object = {}): object => ({ type: 'increment', key, ...more });
 
+/** Matches an error that has this key of the session in its field. */
+export const aboutKey = ({ prefix }: Session, code: string, key: string): object => ({ code, key: btoa(prefix + key) });
+
 /** Expects each version to be higher than the one before. */
 export const expectIncreasing = (versions: readonly string[]): void => {
   const sorted = [...new Set(versions)].sort((a, b) => a.localeCompare(b, 'en', { numeric: true }));

@@ -1,8 +1,8 @@
-// Functions of `transact` that build on their own writes, and calls that conflict with themselves.
+// Functions of `transact` that build on their own writes.
 import { expect } from 'vitest';
 import { range } from '../scenarios/scenario.js';
 import type { Session } from '../session.js';
-import { type CoordinationCase, HOUR_MS, inHours } from './case.js';
+import { aboutKey, type CoordinationCase, HOUR_MS, inHours } from './case.js';
 
 const get = (key: string, more = {}) => ({ op: 'get', key, ...more });
 const put = (key: string, value = 'new', more = {}) => ({ op: 'put', key, value, ...more });
@@ -11,7 +11,6 @@ const increment = (key: string, more = {}) => ({ op: 'increment', key, ...more }
 const touch = (key: string, ttlMs = HOUR_MS) => ({ op: 'touch', key, ttlMs });
 const scan = (more = {}) => ({ op: 'scan', prefix: '', ...more });
 const COUNT = { op: 'count', prefix: '' };
-const always = (request: object, more = {}) => ({ op: 'outside', request, always: true, ...more });
 const inRuns = (runs: number[], request: object, more = {}) => ({ op: 'outside', request, inRuns: runs, ...more });
 const transact = (db: Session, steps: object[], more = {}) =>
   db.call<{ runs: number; results; versions: string[] }>({ op: 'transact', steps, ...more });
@@ -19,10 +18,6 @@ const failure = async (db: Session, steps: object[], more = {}) =>
   (await db.send({ op: 'transact', steps, ...more })).error;
 const stored = async (db: Session, key: string) => (await db.get(key))?.value;
 const pairs = ({ entries }) => entries.map(({ key, value }) => `${key}=${value}`).join(' ');
-const ownConflict = (key: string) => ({
-  code: 'INVALID_ARGUMENT',
-  message: expect.stringMatching(new RegExp(`${key}.* were applied`)),
-});
 
 const CASES: readonly CoordinationCase[] = [
   {
@@ -132,57 +127,18 @@ const CASES: readonly CoordinationCase[] = [
     },
   },
   {
-    name: 'a call stops at its second conflict with its own write through the client',
-    async run({ db }) {
-      const nested = (key: string) => ({ op: 'transact', steps: [{ op: 'add', key, by: '1' }] });
-      for (const [key, ...steps] of [
-        ['plain', get('plain'), always(increment('plain'))],
-        ['nested', get('nested'), always(nested('nested'))],
-        ['deep', get('deep'), always({ op: 'transact', steps: [always(increment('deep'))] })],
-        ['range:a', { op: 'count', prefix: 'range:' }, always({ op: 'update', key: 'range:a' })],
-        ['later', get('other'), always(increment('later')), get('later')],
-      ] as [string, ...object[]][]) {
-        expect(await failure(db, [...steps, put('order')])).toMatchObject({ ...ownConflict(key), runs: 2 });
-        expect(await stored(db, key)).toBe('2');
-      }
-      expect(await failure(db, [get('put'), always(put('put')), put('order')])).toMatchObject(ownConflict('put'));
-      expect(await stored(db, 'order')).toBeUndefined();
-      const { error } = await db.send({ op: 'update', key: 'updated', outside: increment('updated') });
-      expect(error).toMatchObject(ownConflict('updated'));
-      expect(await stored(db, 'updated')).toBe('2');
-    },
-  },
-  {
-    name: 'independent, rejected and earlier writes, and other callers, are no conflicts of the call itself',
-    async run({ db }) {
-      await db.put('a', '0');
-      const { runs } = await transact(db, [
-        always(increment('before')),
-        get('before'),
-        get('a'),
-        get('none'),
-        always(increment('log')),
-        always(remove('none')),
-        always(touch('a')),
-        always(put('a', 'new', { ifAbsent: true }), { catch: true }),
-        inRuns([1, 2, 3], increment('a'), { detached: true }),
-        inRuns([4], increment('a')),
-        put('order'),
-      ]);
-      expect([runs, await stored(db, 'order')]).toEqual([5, 'new']);
-    },
-  },
-  {
     name: 'maxAttempts limits the runs',
     async run({ db }) {
-      const steps = [get('busy'), inRuns([1, 2, 3], put('busy'), { detached: true }), put('order')];
-      const conflict = { code: 'CONFLICT', message: expect.stringMatching(/busy/) };
-      expect(await failure(db, steps, { maxAttempts: 3 })).toMatchObject({ ...conflict, runs: 3 });
+      const steps = [get('busy'), inRuns([1, 2, 3], put('busy')), put('order')];
+      expect(await failure(db, steps, { maxAttempts: 3 })).toMatchObject({
+        ...aboutKey(db, 'CONFLICT', 'busy'),
+        runs: 3,
+      });
       expect(await stored(db, 'order')).toBeUndefined();
       expect(await transact(db, steps, { maxAttempts: 4 })).toMatchObject({ runs: 4 });
       expect(await failure(db, steps, { maxAttempts: -1 })).toMatchObject({ code: 'INVALID_ARGUMENT' });
       const update = { op: 'update', key: 'busy:n', outside: increment('busy:n'), maxAttempts: 1 };
-      expect((await db.send(update)).error).toMatchObject(conflict);
+      expect((await db.send(update)).error).toMatchObject(aboutKey(db, 'CONFLICT', 'busy:n'));
     },
   },
 ];

@@ -1,23 +1,67 @@
 // Expiry events (docs/watch.md), and puts that keep the expiry (docs/transactions.md).
 import { expect } from 'vitest';
-import { type CoordinationCase, HOUR_MS, inHours, put } from './case.js';
+import { aboutKey, type CoordinationCase, HOUR_MS, inHours, put } from './case.js';
 
 export const EXPIRIES: readonly CoordinationCase[] = [
   {
-    name: 'an expiry reaches only the watches that ask for it, also from a cursor',
+    name: 'an expiry arrives as a delete that is marked, also from a cursor',
     async run({ db }) {
       const keys = ['short', 'last'];
-      const [asking, plain] = [await db.started({ keys, expiries: true }), await db.started({ keys })];
-      const { cursor } = asking;
+      const watch = await db.started({ keys });
+      const { cursor } = watch;
       const version = await db.put('short', 'value', 50);
-      await asking.until(({ changes }) => changes.some(({ kind }) => kind === 'expire'));
-      const [written, ...later] = asking.changes;
-      expect(later).toEqual([{ kind: 'expire', key: 'short', version, expiresAtMs: written!.expiresAtMs }]);
+      await watch.until(({ changes }) => changes.some(({ kind }) => kind === 'delete'));
+      const [written, ...later] = watch.changes;
+      expect(later).toEqual([
+        { kind: 'delete', expired: true, key: 'short', version, expiresAtMs: written!.expiresAtMs },
+      ]);
 
       await db.put('last', '');
-      expect(await plain.through('last')).toMatchObject([{ kind: 'put' }, { key: 'last' }]);
-      const resumed = await db.watch({ keys, cursor, expiries: true });
-      expect(await resumed.through('last')).toMatchObject([...asking.changes, { key: 'last' }]);
+      const resumed = await db.watch({ keys, cursor });
+      expect(await resumed.through('last')).toMatchObject([...watch.changes, { key: 'last' }]);
+    },
+  },
+  {
+    name: 'keepTtl fails for an absent key, and writes nothing',
+    async run({ untagged: db }) {
+      const keeping = { op: 'put', key: 'gone', value: 'cart', keepTtl: true };
+      const other = { op: 'put', key: 'other', value: '' };
+      for (const request of [
+        keeping,
+        ...[
+          [other, keeping],
+          [{ op: 'get', key: 'gone' }, other, keeping],
+          [{ op: 'count', prefix: '' }, other, keeping],
+          [other, keeping, keeping],
+          [other, keeping, { ...other, key: 'gone' }],
+          [other, { ...other, key: 'gone' }, { op: 'delete', key: 'gone' }, keeping],
+        ].map((steps) => ({ op: 'transact', steps })),
+      ]) {
+        expect((await db.send(request)).error, JSON.stringify(request)).toMatchObject(
+          aboutKey(db, 'VERSION_MISMATCH', 'gone'),
+        );
+      }
+      for (const checks of [[], [{ key: 'gone', absent: true }]]) {
+        const rejection = await db.txn({ checks, writes: [put('other'), { ...put('gone'), keepTtl: true }] });
+        expect(rejection).toEqual({ committed: false, reason: 'absent', index: 1, key: 'gone' });
+      }
+      expect(await db.call({ op: 'count', prefix: '' })).toEqual({ count: 0 });
+    },
+  },
+  {
+    name: 'keepTtl of an absent key fails its whole batch',
+    needs: 'batch',
+    async run({ untagged: db }) {
+      const operations = ['other', 'gone'].map((key) => ({
+        op: 'put',
+        key,
+        value: '',
+        keepTtl: key === 'gone' || undefined,
+      }));
+      expect((await db.send({ op: 'batch', atomic: true, operations })).error).toMatchObject(
+        aboutKey(db, 'VERSION_MISMATCH', 'gone'),
+      );
+      expect(await db.get('other')).toBeUndefined();
     },
   },
   {
@@ -29,13 +73,14 @@ export const EXPIRIES: readonly CoordinationCase[] = [
       const keeping = { op: 'put', key: 'kept', value: '2', keepTtl: true };
       const { version } = await db.call({ ...keeping, ifVersion: first });
       await db.fails({ ...keeping, ifVersion: first }, 'VERSION_MISMATCH');
-      await db.fails({ ...keeping, ifAbsent: true }, 'ALREADY_EXISTS');
+      await db.fails({ ...keeping, ifAbsent: true }, 'INVALID_ARGUMENT');
       await db.fails({ ...keeping, ttlMs: HOUR_MS }, 'INVALID_ARGUMENT');
       expect(await db.get('kept')).toEqual({ value: '2', version, expiresAtMs });
 
       await db.call({ op: 'update', key: 'kept', keepTtl: true });
       expect(await db.get('kept')).toMatchObject({ value: '3', expiresAtMs });
-      const { writes } = await db.txn({ writes: ['kept', 'new'].map((key) => ({ ...put(key), keepTtl: true })) });
+      await db.put('permanent', '');
+      const { writes } = await db.txn({ writes: ['kept', 'permanent'].map((key) => ({ ...put(key), keepTtl: true })) });
       expect(writes.map((write) => write.expiresAtMs)).toEqual([expiresAtMs, undefined]);
     },
   },

@@ -38,4 +38,46 @@ export const KEY_FORMATS: readonly CoordinationCase[] = [
       await db.fails({ ...request, parts: [tenant], bounds: { to: '1', before: '2' } }, 'INVALID_ARGUMENT');
     },
   },
+  {
+    name: 'the range of a key format has the bounds of its type, and deletes no key of another format',
+    async run({ raw: db, untagged: { prefix: tenant } }) {
+      const key = async (layout: string[], ...parts: string[]) => {
+        const { text } = await db.call<{ text: string }>({
+          op: 'keyFormat',
+          layout: ['<tag>', ...layout],
+          parts: [tenant, ...parts],
+        });
+        await db.put(text, '');
+        return text;
+      };
+      for (const type of ['integer', 'int64', 'date']) {
+        const layout = [type, `<${type}>`];
+        for (const part of ['-5', '1000', '1001']) await key(layout, part);
+        const others = [
+          await key([type, 'by-user', '<text>'], 'ann'),
+          await key([type, '<text>'], '%'),
+          await key([type, '<tag>'], 'a'),
+        ];
+        const request = { op: 'keyFormat', layout: ['<tag>', ...layout], parts: [tenant] };
+        expect(await db.call({ ...request, bounds: {} }), type).toEqual({ count: 3 });
+        expect(await db.call({ ...request, layout: ['<tag>', type, '<tag>'], bounds: {} }), type).toEqual({ count: 1 });
+        others.push(await key([...layout, 'item'], '-5'));
+        expect(await db.call({ ...request, bounds: { from: '1000' }, delete: true }), type).toEqual({ deleted: 2 });
+        expect(await db.call({ ...request, bounds: { to: '-5' }, delete: true }), type).toEqual({ deleted: 1 });
+        for (const other of others) expect(await db.get(other), other).toBeDefined();
+      }
+      await db.fails({ op: 'keyFormat', layout: ['k', '<tag>'], parts: [], bounds: { from: 'a' } }, 'INVALID_ARGUMENT');
+    },
+  },
+  {
+    name: 'a format without a fixed name reads within its type, and deletes only between two given bounds',
+    async run({ raw: db }) {
+      const request = { op: 'keyFormat', layout: ['<date>', '<integer>'], parts: [] };
+      for (const bounds of [{}, { before: '0' }, { from: '0' }]) {
+        expect(await db.call({ ...request, bounds })).toEqual({ count: 0 });
+        await db.fails({ ...request, bounds, delete: true }, 'INVALID_ARGUMENT');
+      }
+      expect(await db.call({ ...request, bounds: { from: '0', to: '1' }, delete: true })).toEqual({ deleted: 0 });
+    },
+  },
 ];

@@ -218,7 +218,7 @@ const CASES: readonly CoordinationCase[] = [
     async run({ db }) {
       let timeoutMs = 200;
       for (const read of [get('busy'), { op: 'count', prefix: 'busy' }]) {
-        const steps = [read, { ...outside(put('busy', '')), always: true, detached: true }, put('a', '')];
+        const steps = [read, { ...outside(put('busy', '')), always: true }, put('a', '')];
         await eventually(async () => {
           timeoutMs += 200;
           expect((await db.send({ op: 'transact', steps, timeoutMs })).error).toMatchObject(

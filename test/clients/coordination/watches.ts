@@ -35,20 +35,29 @@ export const WATCHES: readonly CoordinationCase[] = [
       await db.call({ op: 'touch', key: BINARY });
       const deleted = await db.call({ op: 'delete', key: BINARY });
       const counted = (await db.txn({ writes: [increment('count', { by: '-5' })] })).writes[0]!;
-      // Neither these nor the expiry of `brief` cause a change.
+      // These cause no change.
       await db.call({ op: 'delete', key: BINARY });
       await db.fails({ op: 'put', key: 'before', value: '', ifAbsent: true }, 'ALREADY_EXISTS');
       await db.txn({ checks: [{ key: 'before', absent: true }], writes: [put('rejected')] });
-      const [brief, end] = [await db.put('brief', '', 1), await db.put('end', '')];
+      const end = await db.put('end', '');
       expect(await watch.through('end')).toEqual([
         { kind: 'put', key: BINARY, value: BINARY, version, expiresAtMs: inHours(1) },
         { kind: 'touch', key: BINARY, version, expiresAtMs: inHours(2) },
         { kind: 'touch', key: BINARY, version },
         { kind: 'delete', key: BINARY, version: deleted.version },
         { kind: 'put', key: 'count', value: '-5', version: counted.version },
-        { kind: 'put', key: 'brief', value: '', version: brief, expiresAtMs: expect.any(Number) },
         { kind: 'put', key: 'end', value: '', version: end },
       ]);
+      await watch.close();
+    },
+  },
+  {
+    name: 'a watch starts at its call, so it has the writes that precede its first read',
+    async run({ db }) {
+      const watch = await db.watch(ALL);
+      for (const key of ['job', 'end']) await db.put(key, '');
+      expect(await watch.next()).toMatchObject({ changes: [], synced: false });
+      expect(keysOf(await watch.through('end'))).toEqual(['job', 'end']);
       await watch.close();
     },
   },

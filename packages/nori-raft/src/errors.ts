@@ -63,6 +63,8 @@ export type RaftErrorCode =
   | 'RAFT_INVALID_COMMAND'
   /** The state machine of a `RaftNode` rejected the command by throwing `CommandRejected`. */
   | 'RAFT_COMMAND_REJECTED'
+  /** A majority of the members contradicts this `RaftNode`, which serves no reads or results. Use another member. */
+  | 'RAFT_OUTVOTED'
   /** Used after `close`. */
   | 'RAFT_CLOSED';
 
@@ -81,6 +83,7 @@ const EXPECTED: ReadonlySet<RaftErrorCode> = new Set([
   'RAFT_TIMEOUT',
   'RAFT_APPLY_SUSPENDED',
   'RAFT_NO_SPACE',
+  'RAFT_OUTVOTED',
 ]);
 
 /**

@@ -79,8 +79,11 @@ export class Health {
 
   /** Why the node serves no calls. */
   get unavailability(): string | undefined {
-    const { group, runner } = this.#node;
+    const { comparison, group, runner } = this.#node;
     if (group === undefined) return this.joinProblem;
+    if (comparison.outvoting.verdict !== undefined) {
+      return `${comparison.outvoting.problem} ${comparison.problem ?? ''}`.trimEnd();
+    }
     if (this.isMachineStalled) return `This node makes no progress: it waits for ${runner.pendingCall}.`;
     const problem = group.diskRefusal?.message ?? this.#leaderProblem(group);
     if (problem !== undefined) return problem;

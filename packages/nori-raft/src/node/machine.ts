@@ -45,7 +45,9 @@ export interface Machine<Command = unknown, Result = unknown, State = unknown> {
    */
   readonly applyVersion?: number;
   /**
-   * Set this if the results of `apply` may differ between members. Only rejections are then compared. Default false.
+   * Set this if the results of `apply` may differ between members, also during a deploy. Otherwise a member whose result
+   * differs from the majority's fails its calls with RAFT_OUTVOTED. Rejections and states are still compared. Default
+   * false.
    */
   readonly hasLocalResults?: boolean;
 }

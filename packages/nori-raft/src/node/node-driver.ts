@@ -101,7 +101,11 @@ export class NodeDriver implements ProposerHost {
     this.proposer = new Proposer(settings, this);
     this.runner = new MachineRunner(settings, machine, codec, directory, {
       onBatch: (batch, results) => this.proposer.applied(batch, results),
-      onInstalled: () => this.proposer.installed(),
+      onInstalled: () => {
+        this.comparison.onInstalled();
+        this.proposer.installed();
+      },
+      checkServing: () => this.checkServing(),
       onChange: () => this.#onChange(),
       onApplied: () => this.comparison.compareLogs(),
       warn,
@@ -238,13 +242,15 @@ export class NodeDriver implements ProposerHost {
     if (this.#ticks % TICKS_PER_TIMEOUT !== 0) return;
     if (group !== undefined) this.#restorePins.update(group, network, this.runner.snapshotIndex);
     this.directory.ageHold();
+    this.comparison.countVotes();
     const problems = this.health.sample();
     if (group !== undefined || this.#joining === undefined) for (const problem of problems) this.warn(problem);
   }
 
-  /** A leader whose machine has stalled would soon refuse the proposals of all members. */
+  /** A stalled leader would soon refuse the proposals of all members, and an outvoted one sends no snapshots. */
   #updateEligibility(group: NodeGroup): void {
-    const isEligible = !this.health.isMachineStalled && !memberById(this.network.table, this.settings.id)?.isLeaving;
+    const isFit = !this.health.isMachineStalled && this.comparison.outvoting.verdict === undefined;
+    const isEligible = isFit && !memberById(this.network.table, this.settings.id)?.isLeaving;
     if (isEligible !== this.#isEligible) group.setLeaderEligible(isEligible);
     this.#isEligible = isEligible;
   }
@@ -263,6 +269,16 @@ export class NodeDriver implements ProposerHost {
 
   get leader(): string | undefined {
     return this.stopped === undefined ? this.group?.leaderNode : undefined;
+  }
+
+  refusal(): RaftError | undefined {
+    return this.comparison.outvoting.refusal();
+  }
+
+  /** Call it before the machine's state leaves this node. @throws RaftError RAFT_OUTVOTED */
+  checkServing(): void {
+    const refusal = this.refusal();
+    if (refusal !== undefined) throw refusal;
   }
 
   explain(): string {

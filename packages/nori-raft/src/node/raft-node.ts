@@ -142,6 +142,7 @@ export class RaftNode<Command = unknown, Result = unknown> {
   propose(command: Command, options: CallOptions = NO_OPTIONS): Promise<Result> {
     try {
       this.#check(options);
+      this.#driver.checkServing();
       return this.#driver.proposer.propose(this.#codec.encode(command), options) as Promise<Result>;
     } catch (error) {
       return Promise.reject(error);
@@ -151,7 +152,7 @@ export class RaftNode<Command = unknown, Result = unknown> {
   /**
    * A linearizable read: waits until this node has applied all commands that completed anywhere before the call, and
    * then calls `query` between two commands. Commands do not wait for an asynchronous query.
-   * @throws RaftError RAFT_TIMEOUT
+   * @throws RaftError RAFT_TIMEOUT; RAFT_OUTVOTED while a majority of the members contradicts this one
    */
   read<T>(query: () => T | Promise<T>, options?: CallOptions): Promise<T>;
   /** The same without a query. Read the state after it. */
@@ -160,7 +161,12 @@ export class RaftNode<Command = unknown, Result = unknown> {
     const query = typeof first === 'function' ? first : (): void => {};
     const options = (typeof first === 'function' ? second : (first ?? second)) ?? NO_OPTIONS;
     this.#check(options);
-    return this.#driver.reader.read(query, this.#driver.waits.deadline(options));
+    this.#driver.checkServing();
+    const checked = (): unknown => {
+      this.#driver.checkServing();
+      return query();
+    };
+    return this.#driver.reader.read(checked, this.#driver.waits.deadline(options));
   }
 
   /**
@@ -200,7 +206,7 @@ export class RaftNode<Command = unknown, Result = unknown> {
   /**
    * Resolves once this node has stored a snapshot with all commands that completed before the call. Without
    * `timeoutMs`, writing it may take 10 minutes.
-   * @throws RaftError RAFT_TIMEOUT; RAFT_STORAGE_FAILED if it cannot be written, which does not stop the node
+   * @throws RaftError as `read`; RAFT_STORAGE_FAILED if it cannot be written, which does not stop the node
    */
   async snapshot(options: CallOptions = NO_OPTIONS): Promise<SnapshotInfo> {
     this.#check(options);

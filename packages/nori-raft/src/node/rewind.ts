@@ -30,7 +30,7 @@ export async function rewind(settings: NodeSettings, to: string | undefined): Pr
       );
     }
     await directory.snapshots.verify(file);
-    await directory.updateIdentity({ isRestoring: true, isRewound: true, disputed: [] });
+    await directory.updateIdentity({ isRestoring: true, isRewound: true, disputed: [], outvoted: null });
     const outcomes = `${dir}/${OUTCOMES_FILE}`;
     if ((await fs.stat(outcomes)) !== undefined) await fs.unlink(outcomes);
     const path = `${dir}/raft-snapshot-${file.meta.mark.index}`;

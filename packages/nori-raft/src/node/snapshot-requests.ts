@@ -20,10 +20,12 @@ export interface SnapshotInfo {
 export async function takeSnapshot(node: NodeDriver, options: CallOptions): Promise<SnapshotInfo> {
   const { directory, runner, waits } = node;
   const { snapshots } = runner;
+  node.checkServing();
   const deadline = waits.deadline(options, SNAPSHOT_MS);
   const commands = await node.reader.read(() => runner.state.commands, waits.deadline(options));
   const { failures } = snapshots;
   const poll = (waiter: Waiter<SnapshotInfo>): void => {
+    node.checkServing();
     const { state, machineVersion } = directory.snapshots.latest!.meta;
     if (state.commands >= commands && machineVersion === snapshots.version) {
       waiter.resolve({ appliedIndex: state.commands });

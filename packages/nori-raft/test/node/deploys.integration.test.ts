@@ -145,8 +145,10 @@ describe('a new format of snapshots', () => {
     for (const host of hosts) {
       await host.kill().rewind();
       await host.rewind();
-      expect(await (await host.start()).read()).toHaveLength(85);
+      await host.start();
     }
+    await cluster.advance(2000);
+    for (const host of hosts) expect(await host.read()).toHaveLength(85);
   });
 
   test('warns a machine with its own disk, which is not restored, and again at a rollback', async () => {

@@ -141,6 +141,7 @@ test("a member that has installed the leader's snapshot no longer differs", asyn
   cluster.isolate(n2);
   await cluster.fill(n1, 100);
   cluster.net.unblock();
+  await cluster.until(() => n2.list.length === n1.list.length);
   await n2.read();
   await cluster.advance(100);
   n2.warnings.length = 0;

@@ -3,7 +3,7 @@
 // has let them overwrite.
 import assert from 'node:assert/strict';
 import { CommandRejected } from '../../src/node.js';
-import { Cluster, using, withOwnDisk } from './cluster.js';
+import { Cluster, errorOf, using, withOwnDisk } from './cluster.js';
 
 const reject = () => {
   throw new CommandRejected('unknown');
@@ -53,6 +53,7 @@ export async function simulateMistake(mistake, seed) {
   const survivors = await (mistake in WRONG_CODE
     ? deployWrongCode(context, mistake)
     : restoreDirectory(context, mistake));
+  await cluster.until(() => survivors.every(({ node }) => !/outvoted/.test(node.status().problem)));
   const lists = [];
   for (const host of survivors) lists.push(await host.read({ timeoutMs: 30_000 }));
   for (const list of lists) assert.deepEqual(list.slice(0, lists[0].length), lists[0]);
@@ -76,6 +77,8 @@ async function deployWrongCode({ hosts, rng, load, stop, start, reports }, mista
   }
   await load(1500);
   assert.match(reports(), /differ|shrunk/);
+  // States of two formats are not compared, but this conversion changes the results too.
+  if (deployed.length === 1 && deployed[0].isRunning) assert.match(await errorOf(deployed[0].read()), /^RAFT_OUTVOTED/);
   for (const host of deployed) {
     await stop(host);
     await host.rewind();

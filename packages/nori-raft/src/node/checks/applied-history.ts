@@ -22,7 +22,7 @@ export class AppliedHistory {
   readonly digests = new RecentValues(ENTRIES_MAX);
   /** Another `apply` than the present one has run in this directory before. */
   hasCodeChanged = false;
-  readonly #hasLocalResults: boolean;
+  readonly hasLocalResults: boolean;
   readonly #directory: NodeDirectory;
   readonly #warn: (message: string) => void;
   #entryTag = 0;
@@ -30,7 +30,7 @@ export class AppliedHistory {
 
   constructor({ fs, dir }: NodeSettings, machine: Machine, directory: NodeDirectory, warn: (message: string) => void) {
     this.outcomes = new OutcomeLog(fs, dir);
-    this.#hasLocalResults = machine.hasLocalResults === true;
+    this.hasLocalResults = machine.hasLocalResults === true;
     this.#directory = directory;
     this.#warn = warn;
   }
@@ -59,7 +59,7 @@ export class AppliedHistory {
   /** The outcome of a command of the current entry. It is signed, because a larger number would be allocated. */
   outcomeOf(result: unknown, isRejected: boolean): number {
     if (isRejected) return this.#entryTag | REJECTED;
-    return this.#entryTag | (this.#hasLocalResults ? ACCEPTED : hashResult(result));
+    return this.#entryTag | (this.hasLocalResults ? ACCEPTED : hashResult(result));
   }
 
   /** @returns the error with which the node must stop */

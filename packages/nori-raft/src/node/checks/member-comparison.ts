@@ -6,8 +6,9 @@ import type { PeerNetwork, PeerReport } from '../cluster/peer-network.js';
 import type { MachineRunner } from '../commands/machine-runner.js';
 import { memberById } from '../members.js';
 import { type Dispute, encodeMessage, type MachineReport, type Outcomes, type StateChecksum } from '../messages.js';
-import type { NodeDirectory } from '../storage/node-directory.js';
+import type { Contradiction, NodeDirectory } from '../storage/node-directory.js';
 import { type Difference, differenceOf, wasRejected } from './outcomes.js';
+import { type Opinion, Outvoting } from './outvoting.js';
 
 const OUTCOMES_PER_FRAME = 2 ** 16;
 /** Announcements for which a contradicted member, having warned, waits for the outcomes that name the first command. */
@@ -23,6 +24,14 @@ interface Compared {
    * The outcomes up to this command have been compared. Those of an earlier run count, until a replay confirms them.
    */
   commands: number;
+  /** Both sides' outcomes were known and compared from this command on; 0: none yet. */
+  comparedFrom: number;
+  /** Its last command when this comparison began. Either side may have applied those with other code. */
+  readonly earlierCommands: number;
+  /** The last command with another result; 0: none. */
+  resultIndex: number;
+  /** The command of `problems.state`. */
+  stateCommands: number;
   /** The first command with each kind of difference. */
   readonly firstWith: Partial<Record<Difference, number>>;
   /** The member's digest at an entry that this node has not reached yet. */
@@ -55,14 +64,15 @@ export interface ComparisonHost {
  * | outcomes | 32 bits per command, which the peer requests | warns, and names the command                   |
  * | state    | checksums of snapshots and of state checks   | warns                                          |
  *
- * Only a differing log stops a member. With differing outcomes or states, the minority may be the one with correct
- * code.
+ * A member that a majority contradicts in any of these is outvoted, and serves nothing. Only a differing log stops it:
+ * otherwise it may be the one with correct code, and must keep voting while the others are rewound.
  */
 export class MemberComparison {
   /** The last command after which this process has compared its state with a peer's; -1: none. */
   stateCommands = -1;
   /** What the comparisons of a machine's own bytes have shown. Only those that were `equal` are expected to stay so. */
   bytes: 'unknown' | 'equal' | 'varying' = 'unknown';
+  readonly outvoting: Outvoting;
   readonly #host: ComparisonHost;
   readonly #directory: NodeDirectory;
   readonly #peers = new Map<string, Compared>();
@@ -70,6 +80,7 @@ export class MemberComparison {
   constructor(host: ComparisonHost, directory: NodeDirectory) {
     this.#host = host;
     this.#directory = directory;
+    this.outvoting = new Outvoting(directory, host.runner.history.hasLocalResults, (message) => host.warn(message));
   }
 
   get problem(): string | undefined {
@@ -92,8 +103,9 @@ export class MemberComparison {
   report(): MachineReport {
     const { history, snapshots, state } = this.#host.runner;
     const { digests, outcomes } = history;
-    const wantedFrom = (id: string): number =>
-      Math.max((this.#peers.get(id)?.commands ?? 0) + 1, outcomes.recent.first);
+    const { verdict } = this.outvoting;
+    const first = Math.min(outcomes.recent.first, verdict?.outcome ? verdict.command : Number.POSITIVE_INFINITY);
+    const wantedFrom = (id: string): number => Math.max((this.#peers.get(id)?.commands ?? 0) + 1, first);
     return {
       applyVersion: snapshots.applyVersion,
       snapshotVersion: snapshots.version,
@@ -116,6 +128,10 @@ export class MemberComparison {
         process,
         incarnation,
         commands: 0,
+        comparedFrom: 0,
+        earlierCommands: machine?.commands ?? 0,
+        resultIndex: 0,
+        stateCommands: 0,
         firstWith: {},
         mismatches: 0,
         stateIndex: 0,
@@ -135,6 +151,56 @@ export class MemberComparison {
     this.#sendOutcomes(id, machine);
     peer.digest ??= machine.digest;
     this.compareLogs();
+    this.countVotes();
+  }
+
+  /** A snapshot from the leader has replaced the state that was compared. */
+  onInstalled(): void {
+    this.#peers.clear();
+    this.outvoting.clear();
+  }
+
+  /** Call it after a comparison, and when the voters may have changed. */
+  countVotes(): void {
+    const { group, network } = this.#host;
+    if (group === undefined) return;
+    const { voters } = group.config;
+    const others = this.#members.filter(({ id }) => voters.includes(memberById(network.table, id)!.replicaId));
+    const opinions = others.map((peer) => this.#opinionOf(peer));
+    this.outvoting.count(opinions, voters.length, voters.includes(group.replicaId));
+  }
+
+  #opinionOf(peer: Compared): Opinion {
+    const { subject, command = 0, outcome = 0 } = this.outvoting.verdict ?? {};
+    const isCompared = peer.comparedFrom !== 0 && peer.comparedFrom <= command && command <= peer.commands;
+    const hasOutcome = outcome !== 0 && isCompared && Object.keys(peer.firstWith).length === 0;
+    // Equal states say nothing about results. Those of the present code show only at a later command.
+    const hasState =
+      (peer.equalCommands ?? -1) >= command && (subject !== 'result' || peer.commands > peer.earlierCommands);
+    return { contradiction: this.#contradictionOf(peer), confirms: hasState || hasOutcome };
+  }
+
+  #contradictionOf(peer: Compared): Contradiction | undefined {
+    const { problems, resultIndex } = peer;
+    const { history, state } = this.#host.runner;
+    const at = (subject: 'outcome' | 'result', command: number): Contradiction => {
+      const outcome = this.#outcomeOf(command) || (this.#disputed.find(([index]) => index === command)?.[1] ?? 0);
+      return { subject, command, outcome };
+    };
+    if (problems.log !== undefined) return { subject: 'log', command: state.commands, outcome: 0 };
+    if (problems.rejection !== undefined) return at('outcome', peer.rejectionIndex);
+    // Equal states excuse the results of former code, but the present code would give others again.
+    const isResultWrong = resultIndex > Math.min(peer.earlierCommands, peer.equalCommands ?? 0);
+    if (isResultWrong && !history.hasLocalResults) return at('result', peer.firstWith.result!);
+    return problems.state === undefined ? undefined : { subject: 'state', command: peer.stateCommands, outcome: 0 };
+  }
+
+  /** 0: unknown. That of the contradicted command outlasts the recent ones. */
+  #outcomeOf(command: number): number {
+    const { verdict } = this.outvoting;
+    return (
+      this.#host.runner.history.outcomes.recent.get(command) || (verdict?.command === command ? verdict.outcome : 0)
+    );
   }
 
   #sendOutcomes(id: string, { wanted, commands }: MachineReport): void {
@@ -153,14 +219,19 @@ export class MemberComparison {
     const peer = this.#peers.get(id);
     if (peer === undefined) return;
     const to = Math.min(from + outcomes.length / 4 - 1, recent.last);
+    if (from > peer.commands + 1) peer.comparedFrom = 0;
     for (let index = Math.max(from, peer.commands + 1); index <= to; index++) {
-      const own = recent.get(index);
-      const difference = differenceOf(own, readU32LE(outcomes, 4 * (index - from)));
+      const own = this.#outcomeOf(index);
+      const theirs = readU32LE(outcomes, 4 * (index - from));
+      if (peer.comparedFrom === 0 && own !== 0 && theirs !== 0) peer.comparedFrom = index;
+      const difference = differenceOf(own, theirs);
+      if (difference === 'result') peer.resultIndex = index;
       if (difference === undefined || peer.firstWith[difference] !== undefined) continue;
       peer.firstWith[difference] = index;
       if (peer.firstWith.command === undefined) this.#reportOutcome(peer, difference, index, own);
     }
     peer.commands = Math.max(peer.commands, to);
+    this.countVotes();
   }
 
   #reportOutcome(peer: Compared, difference: Difference, index: number, own: number): void {
@@ -198,6 +269,7 @@ export class MemberComparison {
         if (commands >= peer.rejectionIndex) peer.problems.rejection = undefined;
       } else if (peer.problems.state === undefined) {
         const equal = peer.equalCommands === undefined ? '' : `, and had equal ones after ${peer.equalCommands}`;
+        peer.stateCommands = commands;
         peer.problems.state =
           `${peer.id} and this node have different states after command ${commands}${equal}. apply() must be ` +
           'deterministic and give old commands their old effect, nothing else may change the state, and snapshots ' +
@@ -257,6 +329,9 @@ export class MemberComparison {
         .sort()
         .join(', ')} and this node have committed different commands, ${cause}`;
       this.#host.fence(corruptState(diagnosis, overwrittenRemedy('this node')));
-    } else if (isNew) this.#host.warn(peer.problems.log);
+    } else if (isNew) {
+      this.#host.warn(peer.problems.log);
+      this.countVotes();
+    }
   }
 }

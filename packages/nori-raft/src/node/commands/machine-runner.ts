@@ -30,6 +30,8 @@ export interface RunnerListener {
   /** The members, the configuration or the term of the last applied entry have changed. */
   onChange(): void;
   onApplied(): void;
+  /** Throws if the state must not leave this node. */
+  checkServing(): void;
   warn(message: string): void;
 }
 
@@ -370,7 +372,17 @@ export class MachineRunner implements StateMachine<undefined> {
   }
 
   snapshot(): SnapshotSource {
-    return this.#directory.snapshots.source();
+    const source = this.#directory.snapshots.source();
+    const listener = this.#listener;
+    return {
+      ...source,
+      async *read(offset) {
+        for await (const chunk of source.read(offset)) {
+          listener.checkServing();
+          yield chunk;
+        }
+      },
+    };
   }
 
   /** After a failed transfer: replaces the latest snapshot if it is damaged, or no follower could ever catch up. */

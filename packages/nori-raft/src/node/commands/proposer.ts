@@ -43,6 +43,8 @@ export interface ProposerHost {
   readonly network: PeerNetwork;
   /** Why requests make no progress, as sentences with a leading space; empty if that is not known. */
   explain(): string;
+  /** Defined while this node must give out no results. */
+  refusal(): RaftError | undefined;
   fail(error: RaftError): void;
 }
 
@@ -202,8 +204,10 @@ export class Proposer {
     this.#awaitProgress(RESEND_TIMEOUTS_MIN);
     // Otherwise all its callers have given up.
     if (this.#inflight[0]?.sequence !== sequence) return;
-    this.#inflight.shift()!.proposals.forEach(({ waiter }, i) => {
-      if (isRejection(results[i])) waiter.reject(results[i]);
+    const refusal = this.#host.refusal();
+    this.#inflight.shift()!.proposals.forEach(({ item, waiter }, i) => {
+      if (refusal !== undefined && isBytes(item)) waiter.reject(outcomeUnknown(refusal.message, refusal));
+      else if (isRejection(results[i])) waiter.reject(results[i]);
       else waiter.resolve(results[i]);
     });
     if (this.#queuedBytes > 0) this.schedule();

@@ -18,6 +18,14 @@ const HOLD_TIMEOUTS = 30;
 const SEGMENT_BYTES_MIN = 4096;
 const SEGMENT_BYTES_MAX = 16 * 1024 * 1024;
 
+/** Where a member differs from another. */
+export interface Contradiction {
+  readonly subject: 'log' | 'outcome' | 'result' | 'state';
+  readonly command: number;
+  /** The member's own outcome of that command. 0 for a log or state, which equal outcomes do not clear. */
+  readonly outcome: number;
+}
+
 /** Which member a directory is. It is stored before the replica is created, and so before its first vote. */
 export interface Identity {
   readonly clusterId: string;
@@ -38,6 +46,8 @@ export interface Identity {
   readonly isRewound?: boolean;
   /** This node's outcomes of commands that only some members have rejected, so that a restart does not forget them. */
   readonly disputed?: readonly Dispute[];
+  /** Where a majority has contradicted this member, until it agrees with one. */
+  readonly outvoted?: Contradiction | null;
   /** The last `applyVersion` that each member has announced, by its incarnation. */
   readonly applyVersions?: readonly (readonly [string, number])[];
 }

@@ -13,9 +13,9 @@ const scrubText = ({ isEnabled, progress, lastCompletedAtMs }: ScrubStatus, nowM
 const repairText = ({ damaged, repaired }: RepairStatus): string =>
   `${damaged.length === 0 ? 'none' : count(damaged.length)}${repaired === 0 ? '' : `, ${count(repaired)} repaired`}`;
 
-const checkText = ({ lastCheckedAtMs, diverged }: CheckStatus, nowMs: number): string => {
+const checkText = ({ passedAtMs, diverged }: CheckStatus, nowMs: number): string => {
   if (diverged.length > 0) return `${plural(diverged.length, 'replica')} diverged`;
-  return lastCheckedAtMs === undefined ? 'not run yet' : `passed ${ago(lastCheckedAtMs, nowMs)}`;
+  return passedAtMs === undefined ? 'none has passed' : `last passed ${ago(passedAtMs, nowMs)}`;
 };
 
 export const IntegrityRows = ({ status, nowMs }: { readonly status: IntegrityStatus; readonly nowMs: number }) => (

@@ -44,8 +44,8 @@ export interface ScrubStatus {
 
 /** The results of `norikv check` for this node's replicas. */
 export interface CheckStatus {
-  /** Wall clock time; undefined if none has been checked. */
-  readonly lastCheckedAtMs: number | undefined;
+  /** When a check last found all groups equal. Undefined if none has, or if a local replica has diverged since. */
+  readonly passedAtMs: number | undefined;
   /** The groups whose local replica differed from the majority, or whose replicas had no majority. */
   readonly diverged: readonly GroupId[];
 }

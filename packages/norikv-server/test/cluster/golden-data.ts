@@ -235,7 +235,7 @@ interface Golden {
   readonly workers?: number;
   /** The encryption key. */
   readonly key?: string;
-  readonly sideFiles?: readonly number[];
+  readonly sideFiles?: readonly [backedUpAt: number, checkedAt: number, hasPassed?: boolean];
   readonly transfers?: GoldenTransfers;
 }
 

@@ -16,19 +16,23 @@ const recordedTimes = async (node) => {
   return Promise.all(names.map(async (name) => Math.max(0, ...(await metric(node, name)))));
 };
 
-/** Returns the times of the backup and of the check, in seconds. */
+/** Returns the times of the backup and of the check, in seconds, and whether the node stores that as a pass. */
 export const writeSideFiles = async (node) => {
   await reportBackup(node);
   const { code, stderr } = await norikv(['check', '--endpoints', node.rpc]);
   expect(code, stderr).toBe(0);
   await until(async () => !(await recordedTimes(node)).includes(0), { timeoutMs: 30_000, intervalMs: 200 });
-  return recordedTimes(node);
+  return [
+    ...(await recordedTimes(node)),
+    /of all groups last passed/.test(await (await fetch(`${node.http}/metrics`)).text()),
+  ];
 };
 
 /** Call it after a scan, which opens the scan indexes. */
-export const checkSideFiles = async (node, [backedUpAt, checkedAt]) => {
-  // The stored time of a check may be up to a minute old.
-  expect(await recordedTimes(node)).toEqual([backedUpAt, expect.toSatisfy((at) => Math.abs(checkedAt - at) <= 60)]);
+export const checkSideFiles = async (node, [backedUpAt, checkedAt, hasPassed]) => {
+  // Releases up to 0.8.0 have stored the time of any comparison, which does not show that a check has passed.
+  expect(await recordedTimes(node)).toEqual([backedUpAt, hasPassed ? checkedAt : 0]);
+  expect(node.log).not.toContain('last consistency check');
   expect(Math.max(...(await metric(node, 'norikv_lsm_key_files')))).toBeGreaterThan(0);
   expect(Math.max(0, ...(await metric(node, 'norikv_lsm_key_files_discarded_total')))).toBe(0);
   expect(node.log).not.toContain('time-anchors');

@@ -69,7 +69,8 @@ type Steps<T> = AsyncGenerator<CheckEvent, T>;
  * applied one. The meta group has no time and few entries, so its replicas always capture at once.
  *
  * Only hashes at the same index are compared. Every other replica is reported as not checked. The coordinator keeps no
- * state between checks, so checks may overlap and may be abandoned at any step.
+ * state between checks, so checks may overlap and may be abandoned at any step. The nodes record a check as passed only
+ * on the step `passed`, which follows once one call has found every group of the cluster equal.
  */
 export class CheckCoordinator {
   readonly #deps: CheckCoordinatorDependencies;
@@ -93,9 +94,18 @@ export class CheckCoordinator {
     const groups = request.groups.length === 0 ? all : all.filter((group) => request.groups.includes(group));
     yield { type: 'plan', groups, groupCount: all.length - 1 };
     const run: Run = { ...request, signal, slowNodes: new Set() };
+    const compared = new Set<string>();
+    let equalGroups = 0;
     for (const group of groups) {
       const found = yield* this.#compare(run, group);
-      yield { type: 'result', ...(request.repair ? yield* this.#repair(run, found) : found) };
+      const result = request.repair ? yield* this.#repair(run, found) : found;
+      for (const { nodeId } of result.replicas) compared.add(nodeId);
+      // Before the last result, after which the caller may leave.
+      if (result.verdict === 'equal' && ++equalGroups === all.length) {
+        this.#assertRunning(run);
+        await Promise.all(Array.from(compared, (nodeId) => this.#call(run, nodeId, { kind: 'passed' })));
+      }
+      yield { type: 'result', ...result };
     }
   }
 

@@ -96,6 +96,7 @@ export class CheckParticipant implements StoreListener {
 
   async run(step: CheckStep): Promise<ReplicaReport> {
     if (this.#isClosed) return failed('the node is shutting down');
+    if (step.kind === 'passed') return this.#deps.record.recordPass().then(() => replicaReport('done'));
     if (step.kind === 'rebuild') return this.#rebuild(step.group, step.sources);
     if (step.kind === 'arm' && !this.#sessions.has(step.session)) {
       const refusal = this.#refusalToArm(step.group, step.timeMs);

@@ -8,9 +8,8 @@ import type { Logger } from '../../ports/logger.js';
 import type { MetaFile } from '../../ports/meta-file.js';
 import { BestEffortFile } from '../store/best-effort-file.js';
 
-const FORMAT = 1;
-/** A new time alone is saved this rarely, because a check has a verdict for each of up to 1,025 groups. */
-const SAVE_INTERVAL_MS = 60_000;
+/** The file has the diverged replicas, which every release must read, or else the time of a passed check. */
+const FORMAT = { verdicts: 1, passed: 2 } as const;
 
 export interface CheckRecordDependencies {
   readonly file: MetaFile;
@@ -32,9 +31,8 @@ export class CheckRecord {
   /** For each diverged replica, whether it is the known minority. */
   readonly #diverged = new Map<GroupId, boolean>();
   readonly #divergedGauge: Gauge;
-  /** 0: never. */
-  #checkedAtMs = 0;
-  #savedAtMs = 0;
+  /** 0: no check has passed, or a replica has diverged since. */
+  #passedAtMs = 0;
 
   constructor(deps: CheckRecordDependencies) {
     this.#deps = deps;
@@ -50,9 +48,12 @@ export class CheckRecord {
   async load(hasReplica: (group: GroupId) => boolean): Promise<void> {
     let isOutdated = false;
     await this.#file.load((bytes) => {
-      const from = new ByteReader(bytes ?? Uint8Array.of(FORMAT, 0));
-      if (from.u8() !== FORMAT) throw new RangeError('unknown format');
-      this.#checkedAtMs = from.varint();
+      const from = new ByteReader(bytes ?? Uint8Array.of(FORMAT.verdicts, 0));
+      const format = from.u8();
+      const timeMs = from.varint();
+      // Beside verdicts, the time is that of any group's comparison.
+      if (format === FORMAT.passed) this.#passedAtMs = timeMs;
+      else if (format !== FORMAT.verdicts) throw new RangeError('unknown format');
       while (from.remaining > 0) {
         const group = asGroupId(from.varint());
         const isMinority = from.u8() === 1;
@@ -66,7 +67,7 @@ export class CheckRecord {
 
   status(): CheckStatus {
     return {
-      lastCheckedAtMs: this.#checkedAtMs || undefined,
+      passedAtMs: this.#passedAtMs || undefined,
       diverged: [...this.#diverged.keys()].sort((a, b) => a - b),
     };
   }
@@ -81,11 +82,18 @@ export class CheckRecord {
     // A check that lacks a majority does not overrule one that had it.
     const after = verdict === 'agrees' ? undefined : verdict === 'minority' || before === true;
     if (after !== undefined) this.#deps.logger.error({ group, index }, describeDivergence(group, index, after));
-    this.#checkedAtMs = Math.floor(this.#deps.nowMs());
+    if (after !== undefined) this.#passedAtMs = 0;
     this.#set(group, after);
     this.#export();
-    const isDue = after !== before || Math.abs(this.#checkedAtMs - this.#savedAtMs) >= SAVE_INTERVAL_MS;
-    return isDue ? this.#save() : this.#file.saved;
+    return after === before ? this.#file.saved : this.#save();
+  }
+
+  /** A check has found all groups equal. An overlapping one may have found otherwise since. Never rejects. */
+  recordPass(): Promise<void> {
+    if (this.#diverged.size > 0) return this.#file.saved;
+    this.#passedAtMs = Math.floor(this.#deps.nowMs());
+    this.#export();
+    return this.#save();
   }
 
   /** Drops the verdict on a replica whose state has been replaced or deleted. */
@@ -110,19 +118,19 @@ export class CheckRecord {
 
   #export(): void {
     this.#divergedGauge.set(this.#diverged.size);
-    const help = 'Unix time at which a consistency check last compared a local replica. 0: never.';
-    this.#deps.meter.gauge('norikv_last_check_timestamp_seconds', {}, { help }).set(this.#checkedAtMs / 1000);
+    const help =
+      'Unix time at which a consistency check of all groups last passed. 0: never, or a local replica has diverged since.';
+    this.#deps.meter.gauge('norikv_last_check_timestamp_seconds', {}, { help }).set(this.#passedAtMs / 1000);
   }
 
   #save(): Promise<void> {
     const to = new ByteWriter(64);
-    to.u8(FORMAT);
-    to.varint(this.#checkedAtMs);
+    to.u8(this.#passedAtMs === 0 ? FORMAT.verdicts : FORMAT.passed);
+    to.varint(this.#passedAtMs);
     for (const [group, isMinority] of this.#diverged) {
       to.varint(group);
       to.u8(isMinority ? 1 : 0);
     }
-    this.#savedAtMs = this.#checkedAtMs;
     return this.#file.write((file) => file.save(to.view()), 'Could not save the verdicts of the consistency check');
   }
 }

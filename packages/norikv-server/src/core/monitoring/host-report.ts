@@ -60,7 +60,7 @@ const combineIntegrity = (all: readonly IntegrityStatus[]): IntegrityStatus => {
       lastCompletedAtMs: oldest(all.map(({ scrub }) => scrub.lastCompletedAtMs)),
     },
     check: {
-      lastCheckedAtMs: oldest(all.map(({ check }) => check.lastCheckedAtMs)),
+      passedAtMs: oldest(all.map(({ check }) => check.passedAtMs)),
       diverged: all.flatMap(({ check }) => check.diverged),
     },
   };

@@ -8,7 +8,7 @@ import { readChoice } from '../codec/lists.js';
 import { readGroup } from './group-id.js';
 
 // In these lists, the position is the number on the wire.
-const KINDS = ['arm', 'poll', 'hash', 'finish', 'rebuild'] as const;
+const KINDS = ['arm', 'poll', 'hash', 'finish', 'rebuild', 'passed'] as const;
 const VERDICTS = ['unchecked', 'agrees', 'minority', 'disputed'] as const;
 const STATES = ['blank', 'waiting', 'captured', 'hashing', 'hashed', 'lost', 'failed', 'rebuilding', 'done'] as const;
 
@@ -30,7 +30,9 @@ export type CheckStep =
   /** Record the verdict on the hashed replica, and end the session. */
   | { readonly kind: 'finish'; readonly session: string; readonly verdict: ReplicaVerdict }
   /** If the replica is recorded as the minority, rebuild it from one of these nodes. Report. */
-  | { readonly kind: 'rebuild'; readonly group: GroupId; readonly sources: readonly string[] };
+  | { readonly kind: 'rebuild'; readonly group: GroupId; readonly sources: readonly string[] }
+  /** Record that a check of all groups has found all their replicas equal. */
+  | { readonly kind: 'passed' };
 
 /** The response to every step. Fields that do not apply are 0 or empty. */
 export interface ReplicaReport {
@@ -40,7 +42,7 @@ export interface ReplicaReport {
    * - `lost`: the session has ended early. Another attempt may succeed.
    * - `failed`: the replica cannot be checked, or rebuilt, now.
    * - `rebuilding`: with a reason if the rebuild makes no progress.
-   * - `done`: `finish` or `rebuild` is complete.
+   * - `done`: `finish`, `rebuild` or `passed` is complete.
    */
   readonly state: (typeof STATES)[number];
   /** The log index and the group's time of the capture. */
@@ -85,6 +87,7 @@ export const encodeCheckStep = (step: CheckStep): Uint8Array => {
 export const decodeCheckStep = (bytes: Uint8Array): CheckStep => {
   const from = new ByteReader(bytes);
   const kind = readChoice(KINDS, from);
+  if (kind === 'passed') return { kind };
   if (kind === 'rebuild') {
     const group = readGroup(from);
     const sources: string[] = [];

@@ -30,6 +30,7 @@ let damaged: Set<string>;
 /** Runs before each peer call, and may fail it. */
 let intercept: (nodeId: string, step: CheckStep) => unknown;
 let sequence: number;
+const gauges = new Map<string, number>();
 
 const openRecord = async (nodeId: string, hasReplica = true) => {
   const minority = new Set<GroupId>();
@@ -37,7 +38,7 @@ const openRecord = async (nodeId: string, hasReplica = true) => {
     file: new AtomicFile(cluster.disk(nodeId), '/tables/last-check'),
     onMinorityChanged: (group, isMinority) => void (isMinority ? minority.add(group) : minority.delete(group)),
     nowMs: () => cluster.clock.now(),
-    meter: noopMeter,
+    meter: { ...noopMeter, gauge: (name) => ({ set: (value) => gauges.set(`${nodeId} ${name}`, value) }) },
     logger: silentLogger,
   });
   await record.load(() => hasReplica);
@@ -152,7 +153,6 @@ test('an idle group is compared without a log entry, and an unused one is not st
   expect(verdicts(await check({ groups: [UNUSED] }))).toEqual(EQUAL);
   expect(cluster.node('n1').store.position(GROUP)!.index).toBe(index);
   expect(NODES.map((nodeId) => cluster.node(nodeId).store.isBlank(UNUSED))).toEqual([true, true, true]);
-  expect(nodes.get('n3')!.record.status()).toEqual({ lastCheckedAtMs: expect.any(Number), diverged: [] });
 });
 
 test('a follower that has not learned the last commit yet is compared after a time entry', async () => {
@@ -240,7 +240,7 @@ test.each<[string, () => unknown]>([
   const result = await check();
   expect(verdicts(result)).toEqual(N3_UNCHECKED);
   expect(result.replicas[2]!.reason).toContain(reason);
-  expect(nodes.get('n3')!.record.status()).toEqual({ lastCheckedAtMs: undefined, diverged: [] });
+  expect(nodes.get('n3')!.record.status()).toEqual({ passedAtMs: undefined, diverged: [] });
 });
 
 test('a replica whose node restarts during the check is compared in another attempt', async () => {
@@ -324,7 +324,49 @@ test('a cancelled check frees its sessions and records nothing', async () => {
   await expect(cluster.complete(run({ bytesPerSecond: 1 }, 'n2', cancel.signal))).rejects.toThrow('cancelled');
   await cluster.pass(100);
   expect(await armN3(SESSIONS_MAX)).not.toContain('failed');
-  expect(nodes.get('n3')!.record.status().lastCheckedAtMs).toBeUndefined();
+  expect(nodes.get('n3')!.record.status().passedAtMs).toBeUndefined();
+});
+
+/** When each node shows that a check has passed. Its status and its metric must agree. */
+const passes = (): number[] =>
+  NODES.map((nodeId) => {
+    const { passedAtMs = 0 } = nodes.get(nodeId)!.record.status();
+    expect(gauges.get(`${nodeId} norikv_last_check_timestamp_seconds`)).toBe(passedAtMs / 1000);
+    return passedAtMs;
+  });
+
+/** Checks all groups, and calls `disturb` when the first with data has been found equal. */
+const checkAllUntil = (disturb: (cancel: AbortController) => void): Promise<unknown> => {
+  const cancel = new AbortController();
+  intercept = (_nodeId, step) => step.kind === 'arm' && step.group === UNUSED && disturb(cancel);
+  return cluster.complete(run({ groups: [] }, 'n2', cancel.signal));
+};
+
+test.each<[string, () => unknown]>([
+  ['has only some groups', () => check({ groups: [GROUP, UNUSED] })],
+  ['is cancelled', () => expect(checkAllUntil((cancel) => cancel.abort(new Error('stop')))).rejects.toThrow('stop')],
+  ['fails', () => expect(checkAllUntil(() => nodes.get('n2')!.participant.close())).rejects.toThrow('shutting down')],
+  ['meets a damaged replica', () => damaged.add('n3') && check({ groups: [] })],
+  ['misses a node', () => (reachable = ['n1', 'n2']) && check({ groups: [] })],
+])('a check that %s is not recorded as passed', async (_, incomplete) => {
+  await check({ groups: [] });
+  const before = passes();
+  expect(before).not.toContain(0);
+  await cluster.pass(1000);
+  await incomplete();
+  expect(passes()).toEqual(before);
+});
+
+test('a passed check outlasts a restart, and no node takes a divergence for one', async () => {
+  await check({ groups: [] });
+  const [n1, n2, n3] = passes();
+  await startParticipant('n3');
+  expect(passes()).toEqual([n1, n2, n3]);
+  remove(storageOf('n3'));
+  await check({ groups: [] });
+  await nodes.get('n3')!.participant.run({ kind: 'passed' });
+  await startParticipant('n3');
+  expect(passes()).toEqual([n1, n2, 0]);
 });
 
 test('the sessions of dead coordinators are limited, and expire', async () => {

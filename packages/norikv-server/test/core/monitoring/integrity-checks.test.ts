@@ -18,7 +18,7 @@ const conditions = (repair: Partial<RepairStatus>, diverged: number[] = []) =>
     {
       repair: { damaged: [], repaired: 0, lastRepairedAtMs: undefined, ...repair },
       scrub: { isEnabled: true, progress: undefined, lastCompletedAtMs: undefined },
-      check: { lastCheckedAtMs: undefined, diverged: diverged.map(asGroupId) },
+      check: { passedAtMs: undefined, diverged: diverged.map(asGroupId) },
     },
     NOW_MS,
   );

@@ -20,6 +20,7 @@ const step = fc.oneof<fc.Arbitrary<CheckStep>[]>(
   fc.record({ kind: fc.constant('hash'), session: text, bytesPerSecond: number }),
   fc.record({ kind: fc.constant('finish'), session: text, verdict }),
   fc.record({ kind: fc.constant('rebuild'), group, sources: fc.array(text) }),
+  fc.record({ kind: fc.constant('passed') }),
 );
 const report = fc.record<ReplicaReport>({
   state: fc.constantFrom('blank', 'waiting', 'captured', 'hashing', 'hashed', 'lost', 'failed', 'rebuilding', 'done'),
@@ -33,6 +34,7 @@ test('steps and reports have the documented bytes', () => {
   expect([...encodeCheckStep({ kind: 'hash', session, bytesPerSecond: 7 })]).toEqual([2, 1, 0x61, 7]);
   expect([...encodeCheckStep({ kind: 'finish', session, verdict: 'minority' })]).toEqual([3, 1, 0x61, 2]);
   expect([...encodeCheckStep({ kind: 'rebuild', group: three, sources: ['a'] })]).toEqual([4, 3, 1, 1, 0x61]);
+  expect([...encodeCheckStep({ kind: 'passed' })]).toEqual([5]);
   const hashed = replicaReport('hashed', { index: 5, timeMs: 6, keys: 7, bytes: 8, hash: 'a' });
   expect([...encodeReplicaReport(hashed)]).toEqual([4, 5, 6, 7, 8, 1, 0x61, 0]);
 });

@@ -6,6 +6,7 @@ import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import { type Browser, chromium, type Page } from 'playwright-core';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { until } from '../../packages/nori-testkit/src/index.js';
 import { startTestCluster, type TestCluster } from '../../packages/norikv-server/dist/testing.js';
 import { directoryWith } from '../../packages/norikv-server/test/adapters/support/certs-dir.js';
 import { launchNode } from '../../packages/norikv-server/test/cluster/launch.js';
@@ -231,7 +232,8 @@ describe.skipIf(lacksChromium())('the dashboard of a secure cluster', () => {
         .digest('base64');
     });
     const args = ['--no-sandbox', `--ignore-certificate-errors-spki-list=${pins.join(',')}`];
-    browser = await chromium.launch({ executablePath: chromiumPath ?? 'chromium', args });
+    const ignoreDefaultArgs = ['--disable-back-forward-cache'];
+    browser = await chromium.launch({ executablePath: chromiumPath ?? 'chromium', args, ignoreDefaultArgs });
     users = new TestUsers(cluster);
     await users.add('shop', { 'shop:': 'read' }, [token, dropped]);
     await cluster.client.put('shop:1', 'a book');
@@ -303,6 +305,61 @@ describe.skipIf(lacksChromium())('the dashboard of a secure cluster', () => {
     await page.close();
   });
 
+  test.each(['signs out', 'loses the token'])('leaves the next user nothing of an admin who %s', async (how) => {
+    const [name, admin] = [how.replaceAll(' ', '-'), newToken()];
+    await users.add(name, 'admin', [admin, newToken()]);
+    await cluster.client.put('secret:salary', 'classified');
+    const page = await browser.newPage();
+    const devtools = await page.context().newCDPSession(page);
+    // Playwright loses track of a document that returns from the back/forward cache.
+    const evaluate = async (expression: string) =>
+      (await devtools.send('Runtime.evaluate', { expression, returnByValue: true })).result.value;
+    const content = () =>
+      evaluate(`JSON.stringify([location.href, history.state, { ...sessionStorage }, document.body.innerText,
+        Array.from(document.querySelectorAll('input'), (input) => input.value)])`).catch(() => '');
+    await page.route('**/meta/activity?*', (route) =>
+      route.continue({ url: route.request().url().replace(/=\d+/, '=1000') }),
+    );
+
+    // The first document stays in the history with a secret on its screen, and the session ends in a second one.
+    await page.goto(`${cluster.httpEndpoints[0]}/#keys?prefix=secret:`);
+    await submit(page, admin);
+    await page.getByRole('button', { name: 'secret:salary' }).click();
+    await page.getByText('classified').waitFor();
+    await page.goto(`${cluster.httpEndpoints[0]}/livez`);
+    await page.goto(`${cluster.httpEndpoints[0]}/#groups`);
+    await page.getByRole('button', { name: 'Sample for' }).click();
+    const busy = page.getByRole('cell', { name: 'secret:salary' });
+    await expect
+      .poll(() => cluster.client.get('secret:salary').then(() => busy.count()), { timeout: 30_000 })
+      .not.toBe(0);
+    await page.getByRole('link', { name: 'Cluster map' }).click();
+    await page.getByRole('link', { name: 'Keys' }).click();
+    await page.getByLabel('Key prefix').fill('secret:');
+    await page.getByRole('button', { name: 'Search' }).click();
+    await page.getByRole('button', { name: 'secret:salary' }).click();
+    await page.getByText('classified').waitFor();
+
+    if (how === 'signs out') await page.getByRole('button', { name: 'Sign out' }).click();
+    else await users.dropToken(name, admin);
+    await submit(page, token);
+    await page.getByText('Live via n1').waitFor();
+    const { entries } = await devtools.send('Page.getNavigationHistory');
+    expect(JSON.stringify(entries.map(({ url, title }) => [url, title]))).not.toMatch(/secret|blob:/);
+    await page.getByRole('link', { name: 'Groups' }).click();
+    await page.getByText('Needs an admin').waitFor();
+    expect(await content()).not.toMatch(/secret|classified/);
+    for (const { id, url } of entries.filter((entry) => entry.url.includes('#')).reverse()) {
+      await devtools.send('Page.navigateToHistoryEntry', { entryId: id });
+      const isShown = (text: string): boolean => {
+        expect(text).not.toMatch(/secret|classified/);
+        return text.includes(url) && text.includes('Live via n1');
+      };
+      await until(async () => isShown((await content()) ?? ''), { timeoutMs: 30_000, intervalMs: 20 });
+    }
+    await page.close();
+  });
+
   test('tells a dead node from a refused token, and asks again after failover', async () => {
     const [page, waiting] = [await open(), await open()];
     await submit(page, token);
@@ -316,6 +373,10 @@ describe.skipIf(lacksChromium())('the dashboard of a secure cluster', () => {
     await page.getByText('so the page has moved').waitFor();
     await submit(page, token);
     await page.getByText(/Live via n[23]/).waitFor();
+    await cluster.restart('n1');
+    await page.goto(cluster.httpEndpoints[0]!);
+    await page.getByLabel('Token').waitFor();
+    expect(await stored(page)).toEqual([[], 0, '']);
     await Promise.all([page.close(), waiting.close()]);
   });
 });

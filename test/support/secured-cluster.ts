@@ -29,12 +29,13 @@ export class TestUsers {
     this.#cluster = cluster;
   }
 
-  add(name: string, grants: Grants, tokens: readonly string[]): Promise<void> {
+  add(name: string, grants: Grants | 'admin', tokens: readonly string[]): Promise<void> {
     const hashes = tokens.map((token) => ({
       id: idOf(token),
       sha256: createHash('sha256').update(token).digest('base64'),
     }));
-    return this.#change({ name, add: { permissions: toPermissions(grants), tokens: hashes } });
+    const permissions = grants === 'admin' ? { admin: true } : toPermissions(grants);
+    return this.#change({ name, add: { permissions, tokens: hashes } });
   }
 
   revoke(name: string, grants: Grants): Promise<void> {

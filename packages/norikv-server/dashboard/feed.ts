@@ -2,8 +2,8 @@
 
 import { CLUSTER_FEED_PATH, decodeClusterFrame } from '../src/adapters/http/cluster-feed.js';
 import type { ClusterFrame } from '../src/ports/monitoring.js';
-import { fragmentOf, placeOf } from './place.js';
-import { type AccessResult, checkAccess, home, isSignedIn, subprotocols } from './session.js';
+import { movedFragment } from './place.js';
+import { type AccessResult, checkAccess, endSession, home, subprotocols } from './session.js';
 
 /** A node sends a frame every second. A paused or partitioned node does not close the connection. */
 const SILENCE_MS = 4000;
@@ -43,9 +43,7 @@ export const follow = (listener: Listener, others: () => readonly string[]): voi
     ).catch(() => undefined);
     if (found === undefined) return;
     listener.moving(new URL(found).host);
-    const place = placeOf();
-    if (isSignedIn()) place.params.set('moved', '');
-    location.replace(`${found}${fragmentOf(place)}`);
+    endSession(movedFragment(), found);
   };
   const connect = (): void => {
     const socket = new WebSocket(home.replace(/^http/, 'ws') + CLUSTER_FEED_PATH, subprotocols());

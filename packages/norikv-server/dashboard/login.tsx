@@ -1,7 +1,7 @@
 // The sign-in form, which replaces the dashboard while the node requires a token.
 import { useEffect, useRef, useState } from 'preact/hooks';
 import { placeOf } from './place.js';
-import { checkAccess, setToken } from './session.js';
+import { beginSession, checkAccess } from './session.js';
 
 const PROBLEMS = {
   malformed: 'This is not a token. A token is one line of up to 4,096 ASCII characters, without spaces.',
@@ -11,16 +11,10 @@ const PROBLEMS = {
   dropped: 'The node no longer accepts your token. It was dropped, or its user was removed.',
 } as const;
 
-interface Props {
-  /** The node has refused a token that it accepted earlier. */
-  readonly wasSignedIn: boolean;
-  readonly onSignedIn: () => void;
-}
-
-export const Login = ({ wasSignedIn, onSignedIn }: Props) => {
+export const Login = ({ onSignedIn }: { readonly onSignedIn: () => void }) => {
   const input = useRef<HTMLInputElement>(null);
   useEffect(() => input.current?.focus(), []);
-  const [problem, setProblem] = useState(wasSignedIn ? PROBLEMS.dropped : '');
+  const [problem, setProblem] = useState(placeOf().params.has('dropped') ? PROBLEMS.dropped : '');
   const [isBusy, setBusy] = useState(false);
 
   const signIn = async (event: Event): Promise<void> => {
@@ -31,7 +25,7 @@ export const Login = ({ wasSignedIn, onSignedIn }: Props) => {
     const result = /^[!-~]{1,4096}$/.test(token) ? await checkAccess(token) : 'malformed';
     setBusy(false);
     if (result !== 'accepted') return setProblem(PROBLEMS[result]);
-    setToken(token);
+    beginSession(token);
     onSignedIn();
   };
 

@@ -10,10 +10,11 @@ import { HealthBanner } from './health.js';
 import { Keys, searchKeys } from './keys.js';
 import { Login } from './login.js';
 import { type Model, take } from './model.js';
+import { NODE_PAGES, NodeLinks, NodePage } from './node-pages.js';
 import { Nodes } from './nodes.js';
 import { Latency, Overview } from './overview.js';
 import { usePlace } from './place.js';
-import { home, isSignedIn, send, setToken } from './session.js';
+import { endSession, isSignedIn } from './session.js';
 import { Storage } from './storage.js';
 
 const VIEWS: Readonly<Record<string, readonly [name: string, view: ComponentType<{ readonly model: Model }>]>> = {
@@ -43,52 +44,37 @@ const LOST = {
   unreachable: 'is unreachable. Reconnecting',
 } as const;
 
-/** A link to a page of the node. A plain link cannot carry the token, so the page is then fetched and shown as text. */
-const NodeLink = ({ path, name }: { readonly path: string; readonly name: string }) => {
-  const open = async (event: Event): Promise<void> => {
-    if (!isSignedIn()) return;
-    event.preventDefault();
-    const text = await send(path).then((response) => response.text(), String);
-    location.assign(URL.createObjectURL(new Blob([text], { type: 'text/plain; charset=utf-8' })));
-  };
-  return (
-    <a href={`${home}${path}`} onClick={open}>
-      {name}
-    </a>
-  );
-};
-
-/** Reloads the page, which discards everything that it has received. */
-const signOut = (): void => {
-  setToken(undefined);
-  location.reload();
-};
-
-const Dashboard = ({ onRefused }: { readonly onRefused: () => void }) => {
+const Dashboard = ({ onTokenNeeded }: { readonly onTokenNeeded: () => void }) => {
   const [model, setModel] = useState<Model | undefined>();
   const [connection, setConnection] = useState('is being contacted');
   const { view } = usePlace();
-  const chosen = Object.hasOwn(VIEWS, view) ? view : 'overview';
+  const chosen = Object.hasOwn(VIEWS, view) || Object.hasOwn(NODE_PAGES, view) ? view : 'overview';
   useLayoutEffect(() => void scrollTo(0, 0), [chosen]);
   useEffect(() => {
     let others: readonly string[] = [];
+    let hasFrame = false;
     const listener: Listener = {
       frame: (frame) => {
         const { nodeId, nodes } = frame.report;
         others = nodes.flatMap((node) => (node.nodeId === nodeId || node.httpAddress === '' ? [] : [node.httpAddress]));
+        hasFrame = true;
         setModel(take(frame));
         setConnection('');
       },
       closed: () => setModel((last) => last && { ...last, isLive: false }),
       lost: (access) => setConnection(LOST[access]),
-      refused: onRefused,
+      refused: () => {
+        if (isSignedIn()) endSession('#overview?dropped');
+        else if (hasFrame) endSession();
+        else onTokenNeeded();
+      },
       moving: (address) => setConnection(`is unreachable. Switching to ${address}`),
     };
     follow(listener, () => others);
     addEventListener('keydown', onKey);
     return () => removeEventListener('keydown', onKey);
   }, []);
-  const View = VIEWS[chosen]![1];
+  const View = VIEWS[chosen]?.[1];
   const nodeId = model?.report.nodeId ?? 'The node';
   return (
     <>
@@ -100,7 +86,7 @@ const Dashboard = ({ onRefused }: { readonly onRefused: () => void }) => {
           {connection === '' ? `Live via ${nodeId}` : `${nodeId} ${connection}`}
         </span>
         {isSignedIn() && (
-          <button type="button" class="sign-out" onClick={signOut}>
+          <button type="button" class="sign-out" onClick={() => endSession()}>
             Sign out
           </button>
         )}
@@ -116,14 +102,12 @@ const Dashboard = ({ onRefused }: { readonly onRefused: () => void }) => {
         {model !== undefined && (
           <>
             <HealthBanner model={model} isShort={chosen !== 'overview'} />
-            <View model={model} />
+            {View === undefined ? <NodePage key={chosen} path={chosen} /> : <View model={model} />}
           </>
         )}
       </main>
       <footer>
-        <NodeLink path="metrics" name="Metrics" />
-        <NodeLink path="health" name="Health" />
-        <NodeLink path="meta/cluster" name="Cluster map" />
+        <NodeLinks />
         <span>
           Press <kbd>1</kbd> to <kbd>7</kbd> to switch views, <kbd>/</kbd> to search keys.
         </span>
@@ -133,13 +117,9 @@ const Dashboard = ({ onRefused }: { readonly onRefused: () => void }) => {
 };
 
 const App = () => {
-  const [login, setLogin] = useState<{ readonly wasSignedIn: boolean } | undefined>();
-  const askForToken = (): void => {
-    setLogin({ wasSignedIn: isSignedIn() });
-    setToken(undefined);
-  };
-  if (login === undefined) return <Dashboard onRefused={askForToken} />;
-  return <Login wasSignedIn={login.wasSignedIn} onSignedIn={() => setLogin(undefined)} />;
+  const [needsToken, setNeedsToken] = useState(false);
+  if (needsToken) return <Login onSignedIn={() => setNeedsToken(false)} />;
+  return <Dashboard onTokenNeeded={() => setNeedsToken(true)} />;
 };
 
 render(<App />, document.body);

@@ -1,22 +1,46 @@
-// The user's place on the page. It is kept in the URL's fragment, so it survives a reload, the back button and a failover.
+// The user's place on the page. It is kept in the URL's fragment, so it survives a reload and the back button. The
+// browser's history outlasts a session, so the URL of a signed-in user has only a reference to the parameters.
 import { useEffect, useState } from 'preact/hooks';
+import { isSignedIn, keep, recall } from './session.js';
+
+const REFERENCE = 'at';
 
 export interface Place {
   readonly view: string;
   readonly params: URLSearchParams;
 }
 
-export const placeOf = (): Place => {
+const addressed = (): Place => {
   const [view = '', query] = location.hash.slice(1).split('?');
   return { view, params: new URLSearchParams(query) };
 };
 
-export const fragmentOf = ({ view, params }: Place): string => `#${view}${params.size === 0 ? '' : `?${params}`}`;
+export const placeOf = (): Place => {
+  const { view, params } = addressed();
+  const reference = params.get(REFERENCE);
+  return { view, params: reference === null ? params : new URLSearchParams(recall(reference)) };
+};
+
+const fragmentOf = ({ view, params }: Place): string => {
+  if (params.size === 0) return `#${view}`;
+  return `#${view}?${isSignedIn() ? `${REFERENCE}=${keep(String(params))}` : params}`;
+};
+
+/** The present place for another node, where a signed-in user begins another session. */
+export const movedFragment = (): string => (isSignedIn() ? `#${placeOf().view}?moved` : fragmentOf(placeOf()));
+
+/** Returns the place. If a link has given its parameters, the history entry of a signed-in user loses them. */
+const arrive = (): Place => {
+  const { params } = addressed();
+  const place = placeOf();
+  if (isSignedIn() && params.size > 0 && !params.has(REFERENCE)) history.replaceState(null, '', fragmentOf(place));
+  return place;
+};
 
 export const usePlace = (): Place => {
-  const [place, setPlace] = useState(placeOf);
+  const [place, setPlace] = useState(arrive);
   useEffect(() => {
-    const follow = (): void => setPlace(placeOf());
+    const follow = (): void => setPlace(arrive());
     addEventListener('hashchange', follow);
     return () => removeEventListener('hashchange', follow);
   }, []);
@@ -24,5 +48,8 @@ export const usePlace = (): Place => {
 };
 
 /** Replaces the parameters of the current view. The back button skips a `replace`. */
-export const setParams = (params: Readonly<Record<string, string>>, how: 'assign' | 'replace'): void =>
-  location[how](fragmentOf({ view: placeOf().view, params: new URLSearchParams(params) }));
+export const setParams = (params: Readonly<Record<string, string>>, how: 'assign' | 'replace'): void => {
+  const { view, params: present } = placeOf();
+  const next = new URLSearchParams(params);
+  if (String(next) !== String(present)) location[how](fragmentOf({ view, params: next }));
+};

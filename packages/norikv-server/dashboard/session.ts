@@ -1,5 +1,9 @@
-// The user's token, and the requests that carry it. It is kept in sessionStorage, which belongs to one tab and one
-// origin, and it is sent only to the node that served the page.
+// A user's session: the token, the requests that carry it, and its end. The token is sent only to the node that served
+// the page.
+//
+// All that a session has seen is in this document, or in sessionStorage under STORAGE_KEY, which belongs to one tab and
+// one origin. `endSession` discards both, so no view has to clean up. Nothing of it may be kept elsewhere: a page cannot
+// erase the browser's history, so not in a URL either.
 
 /** The page's base URL, with a trailing slash. A reverse proxy may serve the page under a path prefix. */
 export const home = `${location.origin}${location.pathname}`.replace(/\/?$/, '/');
@@ -22,10 +26,47 @@ let token = withStorage((storage) => storage.getItem(STORAGE_KEY)) ?? undefined;
 
 export const isSignedIn = (): boolean => token !== undefined;
 
-export const setToken = (next: string | undefined): void => {
-  token = next;
-  withStorage((storage) => (next === undefined ? storage.removeItem(STORAGE_KEY) : storage.setItem(STORAGE_KEY, next)));
+export const beginSession = (accepted: string): void => {
+  token = accepted;
+  withStorage((storage) => storage.setItem(STORAGE_KEY, accepted));
 };
+
+/** Also for a browser without sessionStorage. */
+const kept = new Map<string, string>();
+
+/** Keeps a text until the session ends, also across a reload. Returns a reference that reveals nothing of it. */
+export const keep = (text: string): string => {
+  const reference = crypto.randomUUID();
+  kept.set(reference, text);
+  withStorage((storage) => storage.setItem(`${STORAGE_KEY} ${reference}`, text));
+  return reference;
+};
+
+/** Undefined for the reference of another session. */
+export const recall = (reference: string): string | undefined =>
+  kept.get(reference) ?? withStorage((storage) => storage.getItem(`${STORAGE_KEY} ${reference}`)) ?? undefined;
+
+/** Hides the page at once, and replaces it by a new document. */
+const discardDocument = (): void => {
+  document.body.replaceChildren();
+  location.reload();
+};
+
+/** The next session begins at `fragment`, on the node with the base URL `next`. */
+export const endSession = (fragment = '', next = home): void => {
+  token = undefined;
+  withStorage((storage) => {
+    for (const key of Object.keys(storage)) if (`${key} `.startsWith(`${STORAGE_KEY} `)) storage.removeItem(key);
+  });
+  if (next === home) {
+    history.replaceState(null, '', `${location.pathname}${location.search}${fragment}`);
+    discardDocument();
+  } else location.replace(`${next}${fragment}`);
+};
+
+// The session of a document in the back/forward cache may end in another document of the tab.
+addEventListener('pagehide', () => document.body.replaceChildren());
+addEventListener('pageshow', ({ persisted }) => persisted && discardDocument());
 
 /** A browser cannot set headers on a WebSocket, so the token travels as a subprotocol, in base64url. */
 export const subprotocols = (): string[] => {

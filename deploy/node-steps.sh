@@ -100,11 +100,6 @@ with_backups() {
   norikv "$@"
 }
 
-assert_mounted() {
-  point=$(missing_mount "$1")
-  [ -z "$point" ] || { echo "$point is not mounted, and holds the backups." >&2 && exit 1; }
-}
-
 # Arguments: data directory, the text of restore.json.
 begin_restore() {
   [ "$(cat "$1/.restore/restore.json" 2> /dev/null)" != "$2" ] || return 0

@@ -9,12 +9,13 @@ check('backups are taken, verified, restored, exported and imported, with each f
   const backups = resolve('my', 'backups');
   const source = await startNode();
   await source.run('put a 1').exits();
+  await norikv(['backup', 'init', backups]).exits();
   await source.run(['backup', backups]).exits();
   await source.run('put b 2').exits();
   await source.run(['backup', backups.replaceAll(sep, '/'), '--keep-days', '1']).exits();
   await source.node.kill();
   await norikv(['verify', pathToFileURL(backups).href]).exits();
-  await norikv(['restore', join('my', 'backups', sep), '--data-dir', join('new', 'data', sep)]).exits();
+  await norikv(['restore', join('my', 'backups', sep), '--replace', '--data-dir', join('new', 'data', sep)]).exits();
 
   const { run } = await startNode('--data-dir', resolve('new/data'));
   await run('delete b').exits();

@@ -25,6 +25,7 @@ const withBackupOf = (records, use) =>
     try {
       await withCluster(1, join(dir, 'source'), async (node) => {
         await load(node, records);
+        await runCommand(['backup', 'init', repository]);
         await runCommand(['backup', repository, '--max-mb-per-s', '0', '--endpoints', node.endpoints.join(',')]);
       });
       return await use({ repository, dir: join(dir, 'restored') });
@@ -37,9 +38,9 @@ const withBackupOf = (records, use) =>
 const restoresOf = async ({ repository, dir }, nodes) => {
   const ids = nodeIds(nodes);
   const plan = `${dir}.json`;
-  if (nodes > 1) await runCommand(['restore', repository, '--members', ids.join(',')], plan);
+  if (nodes > 1) await runCommand(['restore', repository, '--copy', '--members', ids.join(',')], plan);
   return ids.map((id) => ({
-    args: ['restore', repository, ...(nodes > 1 ? ['--plan', plan] : []), '--node-id', id, '--data-dir', join(dir, id)],
+    args: ['restore', repository, ...(nodes > 1 ? ['--plan', plan] : ['--copy']), '--node-id', id, '--data-dir', join(dir, id)],
     dataDir: join(dir, id),
   }));
 };

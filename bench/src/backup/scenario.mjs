@@ -51,6 +51,7 @@ const changeOnePercent = (cluster, records) =>
 const measureLatency = async (cluster, records, dir, rounds) => {
   const backUp = async () => {
     const repository = join(dir, 'under-load');
+    await runCommand(['backup', 'init', repository]);
     const { seconds } = await runCommand(['backup', repository, ...endpointsOf(cluster)]);
     return { seconds, remove: () => rmSync(repository, { recursive: true }) };
   };
@@ -113,6 +114,7 @@ export const runScenario = ({ records, bestCallers, latencyRounds }, say) =>
     try {
       await withCluster(3, join(dir, 'source'), async (cluster) => {
         result.clusterLoadSeconds = await load(cluster, records, CALLERS);
+        await runCommand(['backup', 'init', repository]);
         await run('backup', ['backup', repository, '--max-mb-per-s', '0', ...endpointsOf(cluster)]);
         result.fullBytes = bytesBelow(repository);
         await changeOnePercent(cluster, records);
@@ -125,7 +127,7 @@ export const runScenario = ({ records, bestCallers, latencyRounds }, say) =>
       await run('export --from', ['export', '--from', repository], file);
 
       const restored = join(dir, 'restored');
-      const restore = ['restore', repository, '--node-id', 'n1', '--data-dir', join(restored, 'n1')];
+      const restore = ['restore', repository, '--copy', '--node-id', 'n1', '--data-dir', join(restored, 'n1')];
       await run('restore, regrouping', [...restore, '--replication-groups', '48']);
       rmSync(restored, { recursive: true });
       syncDisks();

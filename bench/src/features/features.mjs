@@ -128,7 +128,12 @@ export const FEATURES = {
   backup: {
     size: 'keys',
     like: ['scan', 1],
-    cli: async (call, { file }) => void (await call('backup', `${file}.backup`, '--max-mb-per-s', '0')),
+    cli: async (call, { file }) => {
+      // What `norikv backup init` writes, without the time of a second process.
+      mkdirSync(`${file}.backup/notes`, { recursive: true });
+      writeFileSync(`${file}.backup/notes/initialized`, '');
+      await call('backup', `${file}.backup`, '--max-mb-per-s', '0');
+    },
     after: ({ file }) => rmSync(`${file}.backup`, { recursive: true, force: true }),
   },
   status: { size: 'keys', like: ['get', 1], cli: async (call) => void (await call('status')) },

@@ -44,9 +44,10 @@ const backup = {
     return inEmptyDirectory('backup', async (dir) => {
       const dest = join(dir, 'backups');
       const data = join(dir, 'data');
+      await runCommand(['backup', 'init', dest]);
       return {
         backup: await rateOf(['backup', dest, '--max-mb-per-s=0', `--endpoints=${endpoints}`], 'encryption-key'),
-        restore: await rateOf(['restore', dest, '--data-dir', data], 'encryption-key', 'data-encryption-key'),
+        restore: await rateOf(['restore', dest, '--copy', '--data-dir', data], 'encryption-key', 'data-encryption-key'),
       };
     });
   },

@@ -1,5 +1,5 @@
 /**
- * - `REPOSITORY_NOT_FOUND`: the destination holds no repository.
+ * - `REPOSITORY_NOT_FOUND`: the place is not a destination, or holds no repository yet.
  * - `REPOSITORY_FOREIGN`: it holds other files, or the backups of another cluster.
  * - `REPOSITORY_LOCKED`: another command writes to it, or has taken over this command's lock.
  * - `REPOSITORY_NEWER_FORMAT`: a newer version wrote the repository or the backup.

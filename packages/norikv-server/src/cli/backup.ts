@@ -3,6 +3,7 @@
 import { Command } from 'commander';
 import { asWord, shown } from '../config/text.js';
 import { parseInteger, parseNumber } from './arguments.js';
+import { initDestinationCommand } from './backup/init.js';
 import { addKeyOptions, type BackupKeyFlags } from './backup/keys.js';
 import { listCommand } from './backup/list.js';
 import { pruneCommand } from './backup/prune.js';
@@ -12,7 +13,7 @@ import { withoutConnection } from './flag-rules.js';
 import { sessionOptions } from './session.js';
 
 const DAY_S = 86_400;
-const SUBCOMMANDS = ['list', 'prune'];
+const SUBCOMMANDS = ['init', 'list', 'prune'];
 /** Words that an operator may expect to be subcommands. */
 const OTHER_VERBS =
   /^(?:ls|show|status|info|create|take|run|start|stop|full|follow|verify|check|restore|delete|rm|help)$/;
@@ -30,9 +31,9 @@ interface BackupFlags extends BackupKeyFlags {
 
 export const backupCommand = (): Command =>
   addKeyOptions(new Command('backup'), 'write')
-    .description('Back up a running cluster; list and prune backups')
-    .usage('[options] <DEST> | list <DEST> | prune [options] <DEST>')
-    .argument('<DEST>', 'directory or s3://BUCKET/PREFIX; created if it does not exist')
+    .description('Back up a running cluster; create a destination, and list and prune backups')
+    .usage('[options] <DEST> | init <DEST> | list <DEST> | prune [options] <DEST>')
+    .argument('<DEST>', 'directory or s3://BUCKET/PREFIX, from `norikv backup init`')
     .option('--full', 'take snapshots of all Raft groups, even if their logs could continue')
     .option('--follow', 'keep running, and take a backup every interval')
     .option('--interval-s <N>', 'seconds between backups with --follow', '10')
@@ -48,6 +49,7 @@ export const backupCommand = (): Command =>
       '600',
     )
     .option('--take-over', "make this cluster the destination's current one again, although another has replaced it")
+    .addCommand(withoutConnection(initDestinationCommand()))
     .addCommand(withoutConnection(listCommand()))
     .addCommand(withoutConnection(pruneCommand()))
     .hook('preSubcommand', forwardOptions)
@@ -73,19 +75,19 @@ const forwardOptions = (backup: Command, subcommand: Command): void => {
   }
 };
 
-/** Keeps a mistyped subcommand from becoming a directory with a copy of all data. */
+/** Explains a mistyped subcommand, which would otherwise be taken for a destination. */
 const checkOperands = ([first = '', ...others]: readonly string[]): void => {
   const word = asWord(first);
   const meant = SUBCOMMANDS.find((name) => isTypoOf(word, name));
   if (meant === undefined && !OTHER_VERBS.test(word)) {
     if (others.length === 0) return;
     throw usageFailure(
-      `\`norikv backup\` takes one destination, but got ${others.length + 1} arguments; its commands are list and ` +
-        'prune, and a path with spaces needs quotes',
+      `\`norikv backup\` takes one destination, but got ${others.length + 1} arguments; its commands are init, ` +
+        'list and prune, and a path with spaces needs quotes',
     );
   }
   const intended = word === 'verify' || word === 'restore' ? word : meant && `backup ${meant}`;
-  const advice = intended === undefined ? 'its commands are list and prune' : `did you mean \`norikv ${intended}\`?`;
+  const advice = intended === undefined ? 'its commands are init, list and prune' : `did you mean \`norikv ${intended}\`?`;
   const asDirectory = others.length === 0 ? ` (for a directory of that name, write ./${word})` : '';
   throw usageFailure(`${shown(first)} is not a command of \`norikv backup\`${asDirectory}; ${advice}`);
 };

@@ -72,6 +72,7 @@ export const rehearseCommand = (): Command =>
 
 interface RestoreFlags extends FleetFlags {
   readonly at?: string;
+  readonly usersAt?: string;
   readonly from?: string;
   readonly copy?: true;
   readonly confirm?: string;
@@ -90,6 +91,7 @@ export const restoreClusterCommand = (): Command =>
   addChangeOptions(new Command('restore-cluster'))
     .description("Replace the cluster on this directory's machines by one from a backup; repeat it to resume")
     .option('--at <ID|TIME>', 'the backup with this ID, or the last one at or before this time (default: the latest)')
+    .option('--users-at <ID|TIME>', 'take the users of this backup (default: the newest users, or none with --copy)')
     .option(FROM, "the backups, as the machines see them (default: the backup job's)")
     .option('--copy', 'make an unrelated cluster of the backups in --from, without their users, as for staging')
     .option('--confirm <CLUSTER-ID>', 'replace this cluster without asking')
@@ -99,11 +101,13 @@ export const restoreClusterCommand = (): Command =>
       new Option(
         '--switch-to <CLUSTER-ID>',
         "restore nothing, and run this cluster's data that the machines have kept",
-      ).conflicts(['at', 'from', 'copy', 'discardOldData']),
+      ).conflicts(['at', 'usersAt', 'from', 'copy', 'discardOldData']),
     )
     .action(async (flags: RestoreFlags) => {
       const at = flags.at === undefined ? undefined : trimmed(flags.at);
       if (at !== undefined) (await import('./backup/time.js')).parseAt(at);
+      const usersAt = flags.usersAt === undefined ? undefined : trimmed(flags.usersAt);
+      if (usersAt !== undefined) (await import('./backup/time.js')).parseAt(usersAt, '--users-at');
       const from = flags.from === undefined ? undefined : trimmed(flags.from);
       if (from !== undefined && !/^(\/|s3:\/\/)/.test(from)) {
         throw usageFailure('--from: give an absolute path on the machines, or s3://BUCKET/PREFIX');
@@ -112,6 +116,7 @@ export const restoreClusterCommand = (): Command =>
       const request = {
         isCopy: flags.copy === true,
         at: at === 'latest' ? undefined : at,
+        usersAt,
         from,
         confirmed: parseClusterId('--confirm', flags.confirm),
         takesLastBackup: flags.lastBackup,

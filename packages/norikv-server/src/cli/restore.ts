@@ -16,7 +16,7 @@ const NODE_OPTIONS = [
   'dataUnencrypted',
 ];
 /** What a plan fixes. */
-const PLAN_OPTIONS = ['members', 'at', 'replicationGroups', 'replace', 'replaceCluster', 'copy'];
+const PLAN_OPTIONS = ['members', 'at', 'usersAt', 'replicationGroups', 'replace', 'replaceCluster', 'copy'];
 
 export const restoreCommand = (): Command =>
   addSettingOptions(addKeyOptions(new Command('restore'), 'read'), ['data-dir', 'node-id'])
@@ -30,11 +30,12 @@ export const restoreCommand = (): Command =>
     )
     .addOption(new Option('--plan <FILE>', "restore this node's share of that plan").conflicts(PLAN_OPTIONS))
     .option('--at <ID|TIME>', 'the backup with this ID, or the last one at or before this time (default: the latest)')
+    .option('--users-at <ID|TIME>', 'take the users of this backup (default: of the latest, or none with --copy)')
     .option('--replication-groups <N>', "number of Raft groups, 1 to 1024 (default: the backup's, if it was a choice)")
     .option('--replace', "take the former cluster's place: for its clients and its backups, and stop its nodes")
     .option('--replace-cluster <ID>', 'like --replace, and names that cluster; confirms going back behind its restore')
     .addOption(
-      new Option('--copy', "for staging: leave out the backup's users, and record nothing in DEST").conflicts([
+      new Option('--copy', 'make a separate cluster without users, as for staging, and record nothing in DEST').conflicts([
         'replace',
         'replaceCluster',
       ]),
@@ -48,6 +49,12 @@ export const restoreCommand = (): Command =>
     .action(async (destination: string, flags: RestoreFlags, command: Command) => {
       const output = outputFormatOf(command);
       if (flags.checkDataKey && flags.members === undefined) throw usageFailure('--check-data-key needs --members');
+      if (flags.plan === undefined && !flags.replace && flags.replaceCluster === undefined && !flags.copy) {
+        throw usageFailure(
+          "add --replace if the new cluster takes the place of the backup's cluster, or --copy for a separate one " +
+            'without its users',
+        );
+      }
       const { runRestore } = await import('./restore/run.js');
       await runRestore(destination, flags, output);
     });

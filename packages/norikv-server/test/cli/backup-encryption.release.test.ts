@@ -8,7 +8,7 @@ import { NoriClient } from 'norikv-client';
 import { expect, test } from 'vitest';
 import { launchNode } from '../cluster/launch.js';
 import { filesBelow, filesWith, idOf, KEY_A, KEY_B, KEY_C } from '../encryption-keys.js';
-import { launch, norikv, withDirectory } from './norikv.js';
+import { launch, norikv, withDirectory, newDestination } from './norikv.js';
 
 const MARKER = 'Qx7-marker-Zp2';
 
@@ -30,15 +30,15 @@ test('encrypted backups are followed, verified, pruned, exported and restored', 
     });
     const node = await launchNode(join(dir, 'data'), dataKey);
     const client = await NoriClient.connect({ endpoints: [node.rpc] });
-    const backup = ['backup', dest, '--endpoints', node.rpc];
+    const backup = ['backup', newDestination(dest), '--endpoints', node.rpc];
     try {
       // More than a pipe holds, so that the export below is still running when it is killed.
       await Promise.all(Array.from({ length: 100 }, (_, i) => client.put(`${MARKER}${i}`, MARKER.repeat(3000))));
       await fails('encrypts its data', ...backup);
-      expect(existsSync(dest)).toBe(false);
+      expect(existsSync(join(dest, 'backups'))).toBe(false);
       await succeeds(...backup, '--unencrypted');
       await fails('BACKUP_UNENCRYPTED', 'verify', dest, ...key);
-      await fails('BACKUP_UNENCRYPTED', 'restore', dest, '--data-dir', restored, ...key);
+      await fails('BACKUP_UNENCRYPTED', 'restore', dest, '--copy', '--data-dir', restored, ...key);
 
       await client.put('step', 'first');
       expect(await succeeds(...backup, ...key)).toContain('the encryption key has changed');
@@ -50,7 +50,7 @@ test('encrypted backups are followed, verified, pruned, exported and restored', 
       expect(String(line)).toMatch(new RegExp(`b3 .* incremental.* ${idOf(KEY_B)}`));
       await fails(idOf(KEY_B), ...backup);
       await fails('take one backup with --full', ...backup, ...wrongKey, '--keep-days', '0');
-      const other = ['backup', join(dir, 'other'), '--endpoints', node.rpc];
+      const other = ['backup', newDestination(join(dir, 'other')), '--endpoints', node.rpc];
       await succeeds(...other, ...key);
       expect(await succeeds(...other, ...wrongKey, '--full')).toContain('WARNING: The latest backup needs key');
       await succeeds(...other, ...wrongKey);
@@ -59,7 +59,7 @@ test('encrypted backups are followed, verified, pruned, exported and restored', 
         stderr: expect.stringContaining('unknown variable'),
       });
       expect(await norikv([...other, '--unencrypted'])).toMatchObject({ code: 0 });
-      const plain = ['restore', other[1], '--data-dir', join(dir, 'plain'), '--data-unencrypted'];
+      const plain = ['restore', other[1], '--copy', '--data-dir', join(dir, 'plain'), '--data-unencrypted'];
       expect(await norikv(plain)).toMatchObject({ code: 0 });
       for (const name of ['other', 'plain']) rmSync(join(dir, name), { recursive: true });
       const generating = ['--encryption-key-command', 'sh -c "head -c 32 /dev/urandom | base64"'];
@@ -78,13 +78,14 @@ test('encrypted backups are followed, verified, pruned, exported and restored', 
     expect(await succeeds('verify', dest)).toMatch(/only by their hashes.*: b2\.\.b3/);
     expect(await succeeds('verify', dest, ...key)).toMatch(/Whole: b1\.\.b3\nNot encrypted.*: b1\n/);
     await fails(`KEY_MISSING: Backup b3 is encrypted with key ${idOf(KEY_B)}`, 'verify', dest, ...wrongKey);
-    await fails(idOf(KEY_B), 'restore', dest, '--data-dir', restored);
+    await fails(idOf(KEY_B), 'restore', dest, '--copy', '--data-dir', restored);
     expect(existsSync(restored)).toBe(false);
-    await fails('RESTORE_REFUSED', 'restore', dest, '--data-dir', restored, ...key);
-    await fails('--data-unencrypted', 'restore', dest, '--at', 'b1', '--data-dir', restored);
+    await fails('RESTORE_REFUSED', 'restore', dest, '--copy', '--data-dir', restored, ...key);
+    await fails('--data-unencrypted', 'restore', dest, '--copy', '--at', 'b1', '--data-dir', restored);
+    await fails('The users come from backup b3', 'restore', dest, '--at', 'b1', '--replace', '--data-dir', restored);
     expect(existsSync(restored)).toBe(false);
     const target = ['--data-dir', restored, '--data-encryption-key-file', dataKey[1], '--replication-groups', '5'];
-    expect(await succeeds('restore', dest, '--at', 'b2', ...target, ...key)).toContain(dataKey.join(' '));
+    expect(await succeeds('restore', dest, '--copy', '--at', 'b2', ...target, ...key)).toContain(dataKey.join(' '));
     await succeeds('backup', 'prune', dest, '--keep-days', '0');
     expect(await succeeds('export', '--from', dest, '--prefix', 'step', ...key)).toContain('second');
 

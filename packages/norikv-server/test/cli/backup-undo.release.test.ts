@@ -13,7 +13,7 @@ import { startNode } from '../../src/node.js';
 import { silentLogger } from '../../src/ports/logger.js';
 import { startTestCluster, type TestClusterOptions } from '../../src/testing.js';
 import { BUCKET, lacksSeaweedFs, startSeaweedFs, variablesFor } from '../backup/stores/seaweedfs.js';
-import { launch, norikv } from './norikv.js';
+import { launch, norikv, newDestination } from './norikv.js';
 
 vi.setConfig({ testTimeout: 300_000 });
 
@@ -26,6 +26,7 @@ const start = async (options: TestClusterOptions = {}, variables = {}) => {
   onTestFinished(() => db.close());
   const access = options.secure && { NORIKV_CERTS_DIR: cluster.certsDir, NORIKV_TOKEN: cluster.rootToken };
   const env = { NORIKV_ENDPOINTS: cluster.endpoints.join(), TMPDIR: cwd, ...access, ...variables };
+  newDestination(join(cwd, 'b'));
   const attempt = async (line: string, code = 0) => {
     const result = await norikv(line.split(' '), { env, cwd });
     expect(result.code, `${line}\n${result.stderr}`).toBe(code);
@@ -123,7 +124,7 @@ test('undo refuses slips, other clusters and a period before the archive (rule 2
 
 test.each([
   [' --replace', 'was restored.*run `norikv backup b` now'],
-  ['', 'If it was restored, it has no backup of its own'],
+  [' --copy', 'If it was restored, it has no backup of its own'],
 ])('after a restore%s, undo says that the cluster lacks a backup', async (option, advice) => {
   const { cwd, env, run, fill } = await start();
   await fill(1, 'old');
@@ -132,7 +133,7 @@ test.each([
   env.NORIKV_ENDPOINTS = await startOn(join(cwd, 'restored'));
   const undo = 'undo --from b --all --since b1 --until latest';
   expect(await run(undo, 1)).toMatch(new RegExp(`REPOSITORY_FOREIGN: .*${advice}`));
-  if (option === '') return;
+  if (option === ' --copy') return;
   await run('backup b');
   expect(await run(undo, 1)).toContain('only the writes after its own first backup, b2');
 });
@@ -344,6 +345,7 @@ test.skipIf(lacksSeaweedFs())('history and undo read S3', async () => {
   onTestFinished(s3.stop);
   const { run, fill } = await start({}, variablesFor(s3.endpoint));
   const dest = `s3://${BUCKET}/undo`;
+  await run(`backup init ${dest}`);
   for (const value of ['old', 'bad']) {
     await fill(3, value);
     await run(`backup ${dest}`);

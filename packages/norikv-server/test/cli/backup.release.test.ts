@@ -12,7 +12,7 @@ import { skipping } from '../../../../test/support/prerequisites.js';
 import { buildProgram } from '../../src/cli/program.js';
 import { NO_BALLAST, ServerCluster } from '../cluster/server-cluster.js';
 import { NodeProcess } from '../node-process.js';
-import { launch, norikv } from './norikv.js';
+import { launch, norikv, newDestination } from './norikv.js';
 
 const KEYS = 600;
 const VALUE_BYTES = 2000;
@@ -112,7 +112,7 @@ test.each([
 });
 
 test('the first backup is full, and the second adds only what has changed', async () => {
-  const first = await backUp(dest);
+  const first = await backUp(newDestination(dest));
   expect(first.stderr).toContain('Took snapshots of all Raft groups');
   const full = JSON.parse(first.text) as Printed;
   expect(full).toMatchObject({ id: 'b1', kind: 'full', snapshots: { first: 6 } });
@@ -141,7 +141,7 @@ test('a killed or interrupted command adds no backup, and does not block the nex
 test.skipIf(skipping(!isMounted, 'run as root on Linux, to mount a tmpfs'))(
   'a full destination fails the backup, and keeps the earlier one usable',
   async () => {
-    expect((await backUp(small)).code).toBe(0);
+    expect((await backUp(newDestination(small))).code).toBe(0);
     const objects = await readdir(join(small, 'objects'));
     const failed = await backUp(small, '--full');
     expect([failed.code, failed.stderr]).toEqual([1, expect.stringContaining('norikv: DESTINATION_FULL: ')]);
@@ -184,7 +184,7 @@ test('--follow takes backups until SIGTERM, and --at restores the state before a
   expect(verified.code, verified.text).toBe(0);
   const dataDir = join(dir, 'restored');
   const at = before.time.replace('T', ' ').replace('Z', ' UTC');
-  expect((await norikv(['restore', dest, '--data-dir', dataDir, '--at', at])).stderr).toContain(
+  expect((await norikv(['restore', dest, '--copy', '--data-dir', dataDir, '--at', at])).stderr).toContain(
     `Using backup ${before.id}`,
   );
   const node = await NodeProcess.start(dataDir, NO_BALLAST);

@@ -1,7 +1,7 @@
 // The commands that turn an expiry into a TTL, on a machine whose clock is wrong.
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { startTestCluster, type TestCluster } from '../../src/testing.js';
-import { norikv, withDirectory } from './norikv.js';
+import { norikv, withDirectory, newDestination } from './norikv.js';
 
 const HOUR_MS = 3_600_000;
 
@@ -38,7 +38,7 @@ test.each([
 
 test('undo plans nothing by a wrong clock', () =>
   withDirectory(async (dir) => {
-    expect((await runWithSkew(0, ['backup', dir])).code).toBe(0);
+    expect((await runWithSkew(0, ['backup', newDestination(dir)])).code).toBe(0);
     const { code, stderr } = await runWithSkew(2 * HOUR_MS, [
       'undo',
       '--from',

@@ -5,7 +5,7 @@ import { eventually } from 'nori-testkit';
 import { expect, test } from 'vitest';
 import { launchNode } from '../cluster/launch.js';
 import { KEY_A } from '../encryption-keys.js';
-import { norikv, withDirectory } from './norikv.js';
+import { norikv, withDirectory, newDestination } from './norikv.js';
 
 const succeeds = async (...args: string[]) => {
   const { code, text, stderr } = await norikv([...args, '-o', 'json']);
@@ -29,7 +29,7 @@ test('a key is dropped only once its node, directory or backups do not need it',
     let node = await launchNode(data, ['--encryption-key-file', dataKey]);
     const at = () => ['--endpoints', node.rpc];
     const backUp = (...flags: string[]) =>
-      succeeds('backup', backups, '--encryption-key-file', backupKey, ...at(), ...flags);
+      succeeds('backup', newDestination(backups), '--encryption-key-file', backupKey, ...at(), ...flags);
     try {
       await succeeds('put', 'a', '1', ...at());
       await backUp();

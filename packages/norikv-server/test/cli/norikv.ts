@@ -1,6 +1,7 @@
 // Runs the published entry point of the norikv command in a child process. Needs a built package.
 import { type ChildProcessWithoutNullStreams, spawn } from 'node:child_process';
 import { once } from 'node:events';
+import { mkdirSync, writeFileSync } from 'node:fs';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -69,4 +70,11 @@ export const withDirectory = async <T>(use: (dir: string) => Promise<T>): Promis
   } finally {
     await rm(dir, { recursive: true, force: true });
   }
+};
+
+/** Does what `norikv backup init` does, without the cost of a process. Returns `dir`. */
+export const newDestination = (dir: string): string => {
+  mkdirSync(join(dir, 'notes'), { recursive: true, mode: 0o700 });
+  writeFileSync(join(dir, 'notes', 'initialized'), '', { mode: 0o600 });
+  return dir;
 };

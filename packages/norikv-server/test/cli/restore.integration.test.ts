@@ -49,14 +49,14 @@ test.each([
   withDirectory(async (dir) => {
     const [backups, data] = [join(dir, 'backups'), join(dir, 'my data')];
     await writeRepository(backups, from);
-    const { code, text, stderr } = await norikv(['restore', backups, '--data-dir', data, '--node-id', 'db1'], { env });
+    const { code, text, stderr } = await norikv(['restore', backups, '--copy', '--data-dir', data, '--node-id', 'db1'], { env });
     expect(code, stderr).toBe(0);
     const identity = JSON.parse(readFileSync(join(data, 'NORIKV'), 'utf8'));
     expect(identity).toMatchObject({ nodeId: 'db1', groups: to });
     expect(stderr.includes(`Raft groups from ${from} to ${to}`)).toBe(from !== to);
     expect(text).toContain(`in ${to} Raft groups`);
     expect(text).toContain(`new cluster ${identity.clusterId}`);
-    // Without --replace this may be a rehearsal, beside a cluster that keeps its clients and backups.
+    // A copy may be a rehearsal, beside a cluster that keeps its clients and backups.
     expect(text).toContain("It is separate from the backup's cluster");
     expect(text).not.toMatch(/former cluster|Stop all nodes/);
     expect(text).toContain(`\n  norikv start --data-dir '${data}' --node-id db1\n`);
@@ -69,7 +69,7 @@ test('a default group stays one in up to three members, and a chosen one in any 
     await writeRepository(byDefault, 1, false, 'value', true);
     await writeRepository(chosen, 1);
     const plan = async (backups: string, members: string, ...flags: string[]) =>
-      JSON.parse((await norikv(['restore', backups, '--members', members, ...flags])).text);
+      JSON.parse((await norikv(['restore', backups, '--copy', '--members', members, ...flags])).text);
     const plans = await Promise.all([
       plan(byDefault, 'a:1,b:1,c:1'),
       plan(byDefault, 'a:5,b:5'),
@@ -95,7 +95,7 @@ test('the backup of an encrypted cluster needs a stored data key, or an explicit
     await writeRepository(backups, 1, true);
     writeFileSync(key, KEY_A);
     writeFileSync(config, `data-dir: ${data}\n`);
-    const restore = (...flags: string[]) => norikv(['restore', backups, '--config', config, ...flags]);
+    const restore = (...flags: string[]) => norikv(['restore', backups, '--copy', '--config', config, ...flags]);
     expect(await restore()).toMatchObject({ code: 1, stderr: expect.stringMatching(/RESTORE_REFUSED.*credential/) });
     expect(await restore('--data-unencrypted', '--data-encryption-key-file', key)).toMatchObject({ code: 2 });
     const generated = await restore('--data-encryption-key-command', 'sh -c "head -c 32 /dev/urandom | base64"');
@@ -108,7 +108,7 @@ test('a plan is restored once for each node, and only with its ID and a data key
   withDirectory(async (dir) => {
     const [backups, data, plan] = ['backups', 'data', 'my plan'].map((name) => join(dir, name));
     await writeRepository(backups, 2, true);
-    const planned = await norikv(['restore', backups, '--members', 'n1=a:2,n2=b', '--members', 'n3=c']);
+    const planned = await norikv(['restore', backups, '--replace', '--members', 'n1=a:2,n2=b', '--members', 'n3=c']);
     expect(planned.stderr).toMatch(/^n1 +a +2 +2 .*--plan plan.json .* --data-encryption-key-file/ms);
     writeFileSync(plan, planned.text);
     const restore = (...flags: string[]) => norikv(['restore', backups, '--plan', plan, '--data-dir', data, ...flags]);
@@ -156,7 +156,7 @@ test('a dry run proves a restore over a node that still has its data, and change
     rmSync(data, { recursive: true });
     const [again, next] = await Promise.all([run(...withKey, '--dry-run'), choose()]);
     expect(again.stderr).toContain('already been restored');
-    expect(JSON.parse(next.text)).toMatchObject({ behind: [{ clusterId: facts.clusterId }], plan: { restorePlan: 2 } });
+    expect(JSON.parse(next.text)).toMatchObject({ behind: [{ clusterId: facts.clusterId }], plan: { restorePlan: 3 } });
   }));
 
 test('a dry run does not understate keys that compress less well in more groups', () =>
@@ -165,7 +165,7 @@ test('a dry run does not understate keys that compress less well in more groups'
     await using source = await SourceGroups.open(1, 'lz4');
     for (let i = 0; i < 4000; i++) await source.put(`order:${1e6 + i}`, relatedValue(i));
     await commitBackup(backups, source);
-    const flags = ['--data-dir', data, '--node-id', 'n1', '--replication-groups', '24', '-o', 'json'];
+    const flags = ['--copy', '--data-dir', data, '--node-id', 'n1', '--replication-groups', '24', '-o', 'json'];
     const { neededBytes } = JSON.parse((await norikv(['restore', backups, ...flags, '--dry-run'])).text);
     expect(existsSync(data)).toBe(false);
     expect(neededBytes).toBeGreaterThan(JSON.parse((await norikv(['restore', backups, ...flags])).text).bytes);
@@ -176,7 +176,7 @@ test('a member starts with the printed command, and a lost backup is explained b
     const [backups, data, plan] = ['backups', 'data', 'plan.json'].map((name) => join(dir, name));
     await writeRepository(backups, 1);
     await writeRepository(backups, 1);
-    writeFileSync(plan, (await norikv(['restore', backups, '--members', 'n1,n2,n3', '--at', 'b1'])).text);
+    writeFileSync(plan, (await norikv(['restore', backups, '--copy', '--members', 'n1,n2,n3', '--at', 'b1'])).text);
     const restore = (id: string) =>
       norikv(['restore', backups, '--plan', plan, '--data-dir', `${data}-${id}`, '--node-id', id, '-o', 'json']);
     const { startCommand } = JSON.parse((await restore('n1')).text);

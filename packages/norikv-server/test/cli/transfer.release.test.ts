@@ -8,7 +8,7 @@ import { join } from 'node:path';
 import { NoriClient, type ScanEntry } from 'norikv-client';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { ENTRY, NodeProcess } from '../node-process.js';
-import { norikv, type RunOptions } from './norikv.js';
+import { norikv, type RunOptions, newDestination } from './norikv.js';
 
 const HOUR_MS = 3_600_000;
 const ENTRY_KEY = Buffer.from('odd:\xff', 'latin1');
@@ -44,7 +44,7 @@ beforeAll(async () => {
     // More than a pipe holds.
     ...Array.from({ length: 20 }, (_, i) => db.put(`large:${i}`, 'x'.repeat(100_000))),
   ]);
-  expect(await run(['backup', backups])).toMatchObject({ code: 0 });
+  expect(await run(['backup', newDestination(backups)])).toMatchObject({ code: 0 });
 });
 
 afterAll(async () => {

@@ -8,7 +8,7 @@ import { IS_LONG, IS_SOAK, Rng, seedFromEnv, sleep } from 'nori-testkit';
 import { NoriClient } from 'norikv-client';
 import { beforeEach, expect, onTestFinished, test } from 'vitest';
 import { skipping } from '../../../../test/support/prerequisites.js';
-import { type Finished, launch, norikv } from '../cli/norikv.js';
+import { type Finished, launch, norikv, newDestination } from '../cli/norikv.js';
 import { NodeProcess } from '../node-process.js';
 import { Load } from './load.js';
 import { killed, responsesLost, runNemesis } from './nemesis.js';
@@ -164,7 +164,7 @@ test.runIf(IS_SOAK)(
     };
     cluster.numbers = [1];
     await cluster.startNode(1);
-    const follower = launch(['backup', backups, '--follow', '--interval-s', '2', '-o', 'json'], env);
+    const follower = launch(['backup', newDestination(backups), '--follow', '--interval-s', '2', '-o', 'json'], env);
     onTestFinished(() => void follower.kill('SIGKILL'));
     let followed = '';
     for (const stream of [follower.stdout, follower.stderr]) stream.on('data', (chunk) => (followed += chunk));
@@ -236,7 +236,7 @@ test.runIf(IS_SOAK)(
     await run('verify', backups);
 
     const restored = join(cluster.dir, 'restored');
-    expect(JSON.parse(await run('restore', backups, '--data-dir', restored, '-o', 'json'))).toMatchObject({
+    expect(JSON.parse(await run('restore', backups, '--copy', '--data-dir', restored, '-o', 'json'))).toMatchObject({
       groups: 27,
     });
     const node = await NodeProcess.start(restored, NO_BALLAST);
@@ -245,7 +245,7 @@ test.runIf(IS_SOAK)(
     expect(rowsOf(await run('export', '--endpoints', node.rpc))).toEqual(expected);
     // The last backup of the one group.
     const [, first] = /"id":"b(\d+)".*"split":27/.exec(followed);
-    const early = ['restore', backups, '--at', `b${first - 1}`];
+    const early = ['restore', backups, '--copy', '--at', `b${first - 1}`];
     const planFile = join(cluster.dir, 'plan.json');
     writeFileSync(planFile, await run(...early, '--members', 'a:1,b:1,c:1,d:1'));
     const share = ['--plan', planFile, '--node-id', 'a', '--data-dir', join(cluster.dir, 'a'), '-o', 'json'];

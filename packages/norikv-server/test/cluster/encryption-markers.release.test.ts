@@ -6,7 +6,7 @@ import { sleep } from 'nori-testkit';
 import { NoriClient } from 'norikv-client';
 import { expect, onTestFinished, test } from 'vitest';
 import { directoryWith } from '../adapters/support/certs-dir.js';
-import { norikv } from '../cli/norikv.js';
+import { norikv, newDestination } from '../cli/norikv.js';
 import { filesBelow, filesWith, idOf, KEY_A, KEY_B, KEY_C } from '../encryption-keys.js';
 import { launchNode } from './launch.js';
 import { NO_BALLAST, ServerCluster } from './server-cluster.js';
@@ -65,13 +65,13 @@ test('load, snapshots, repair, backup, restore and a kill leave no marker', { ti
     await run('check');
 
     const backupKey = ['--encryption-key-file', `${keys}/backup`];
-    await run('backup', repository, ...backupKey);
+    await run('backup', newDestination(repository), ...backupKey);
     await write(KEYS.slice(0, 100));
     await run('backup', repository, ...backupKey);
     await Promise.all(one.numbers.map((number) => one.kill(number)));
     await run('verify', repository, ...backupKey);
     const target = ['--data-dir', restored, '--data-encryption-key-file', `${keys}/b`];
-    await run('restore', repository, ...backupKey, ...target, '--replication-groups', '2');
+    await run('restore', repository, '--copy', ...backupKey, ...target, '--replication-groups', '2');
   } finally {
     isDone = true;
     await watching;

@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { launch, norikv } from '../cli/norikv.js';
+import { launch, norikv, newDestination } from '../cli/norikv.js';
 import { NO_BALLAST, ServerCluster } from './server-cluster.js';
 
 const KEYS = Array.from({ length: 200 }, (_, i) => `key${i}`);
@@ -81,12 +81,12 @@ test('a backup and a recovery keep five replicas, and a smaller restore says tha
   const args = [...NO_BALLAST, '--replication-groups', '4'];
   const one = await startInZones({ args });
   const run = commandOf(one);
-  const backups = join(one.dir, 'backups');
+  const backups = newDestination(join(one.dir, 'backups'));
   await succeeds(run('replicas', '5'));
   await putAll(one, 'backed up');
   await succeeds(run('backup', backups));
   const replicasFor = async (members: string) => {
-    const { text, stderr } = await run('restore', backups, '--members', members);
+    const { text, stderr } = await run('restore', backups, '--copy', '--members', members);
     return [JSON.parse(text).groups[0].split(' ').length, stderr.includes('had 5 replicas, but this one gets 3')];
   };
   expect(await replicasFor('r1,r2,r3,r4,r5')).toEqual([5, false]);
@@ -102,7 +102,7 @@ test('a backup and a recovery keep five replicas, and a smaller restore says tha
   await one.kill(3);
   await succeeds(run('recover', backups, '--lost', 'n1,n2,n3', '--yes'));
   const plan = join(one.dir, 'plan.json');
-  await writeFile(plan, await succeeds(run('restore', backups, '--members', 'n1,n2,n3,n4,n5')));
+  await writeFile(plan, await succeeds(run('restore', backups, '--replace', '--members', 'n1,n2,n3,n4,n5')));
   await Promise.all([one.kill(4), one.kill(5)]);
 
   const restored = await ServerCluster.create({ nodes: 5, plain: true, args });

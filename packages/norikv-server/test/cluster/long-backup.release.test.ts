@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { freePorts } from 'nori-testkit';
 import { NoriClient } from 'norikv-client';
 import { expect, onTestFinished, test } from 'vitest';
-import { launch, norikv } from '../cli/norikv.js';
+import { launch, norikv, newDestination } from '../cli/norikv.js';
 import { NodeProcess } from '../node-process.js';
 import { temporaryDir } from './launch.js';
 
@@ -44,7 +44,7 @@ test.each([
   await expect.poll(placement, WAIT).toEqual({ replicas: 1024, workers: 2 });
   await write(KEYS / 2);
 
-  const backup = ['backup', join(dir.path, 'backups'), '--endpoints', node.rpc, '-o', 'json'];
+  const backup = ['backup', newDestination(join(dir.path, 'backups')), '--endpoints', node.rpc, '-o', 'json'];
   const command = launch([...backup, '--max-mb-per-s', '2', ...flags]);
   onTestFinished(() => void command.kill('SIGKILL'));
   const exited = new Promise((resolve) => command.once('close', resolve));

@@ -2,7 +2,7 @@
 import { join } from 'node:path';
 import { NoriClient } from 'norikv-client';
 import { expect, onTestFinished, test } from 'vitest';
-import { norikv, withDirectory } from '../cli/norikv.js';
+import { norikv, withDirectory, newDestination } from '../cli/norikv.js';
 import { launchNode } from './launch.js';
 
 const KEYS = Array.from({ length: 200 }, (_, i) => `key:${String(i).padStart(3, '0')}`);
@@ -25,10 +25,10 @@ test('a restore keeps one group, or turns it into 24 and back, with every key', 
     await db.txn({ writes: KEYS.map((key) => ({ type: 'put', key, value: key })) });
     for (const [round, groups] of [undefined, 24, 1].entries()) {
       const [backups, dataDir] = [join(dir, `backups-${round}`), join(dir, `data-${round}`)];
-      await succeeds('backup', backups, '--endpoints', node.rpc);
+      await succeeds('backup', newDestination(backups), '--endpoints', node.rpc);
       await node.stop();
       const regroup = groups === undefined ? [] : ['--replication-groups', String(groups)];
-      await succeeds('restore', backups, '--data-dir', dataDir, '--node-id', 'n1', ...regroup);
+      await succeeds('restore', backups, '--copy', '--data-dir', dataDir, '--node-id', 'n1', ...regroup);
       ({ node, db } = await open(dataDir));
 
       const found = await db.getMany(KEYS);

@@ -21,7 +21,7 @@ import { type RunningNode, startNode } from '../../src/node.js';
 import type { BackupSource } from '../../src/ports/backup.js';
 import { directoryWith, nodeFiles, ROOT_TOKEN, recordedLog } from '../adapters/support/certs-dir.js';
 import { RecordingStore } from '../backup/repository/archive.js';
-import { norikv } from '../cli/norikv.js';
+import { norikv, newDestination } from '../cli/norikv.js';
 import { idOf, KEY_A, KEY_B } from '../encryption-keys.js';
 import { withInit } from './init-request.js';
 
@@ -95,11 +95,11 @@ test('two of three nodes are lost, and a running client follows to the restored 
   await stop('db1', 'db2');
   await start('db1');
 
-  const dest = join(dir, 'my backups');
+  const dest = newDestination(join(dir, 'my backups'));
   const planned = await run('recover', dest, '--lost', 'db3, db2\r');
   expect(planned).toMatchObject({ code: 0, text: expect.stringContaining('10 of 10 Raft groups, and the meta group') });
   expect(planned.text).toContain(`norikv recover '${dest}' --lost db2,db3 --yes`);
-  expect([existsSync(dest), existsSync(join(dir, 'db1/store-0/fence'))]).toEqual([false, false]);
+  expect([existsSync(join(dest, 'locks')), existsSync(join(dir, 'db1/store-0/fence'))]).toEqual([false, false]);
 
   const recovered = await run('recover', dest, '--lost', 'db2', '--lost', 'db3', '--yes');
   expect(recovered).toMatchObject({ code: 0, text: expect.stringContaining('acknowledged writes may be missing') });
@@ -138,7 +138,7 @@ test('a recovery builds on an encrypted backup that is ahead of the survivor', {
   const dataKeyFile = join(keysDir, 'b');
   const { dir, endpoints, start, stop } = await planNodes(3, () => ({ 'encryption-key-file': dataKeyFile }));
   const key = (name) => ['--encryption-key-file', join(keysDir, name)];
-  const dest = join(dir, 'backups');
+  const dest = newDestination(join(dir, 'backups'));
   const run = (...args) => norikv(args, { env: { NORIKV_ENDPOINTS: endpoints.join() } });
   const client = await connect({ endpoints });
   await putAll(client, 'before');

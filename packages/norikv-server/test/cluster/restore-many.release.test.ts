@@ -13,7 +13,7 @@ import { AtomicFile } from '../../src/adapters/storage/atomic-file.js';
 import { MetaGroup } from '../../src/core/meta/meta-group.js';
 import { exported, keyOfGolden, keyVariables, unpackGolden } from '../backup/repository/golden-repository.js';
 import { BUCKET, lacksSeaweedFs, startSeaweedFs, variablesFor } from '../backup/stores/seaweedfs.js';
-import { norikv } from '../cli/norikv.js';
+import { norikv, newDestination } from '../cli/norikv.js';
 import { KEY_A, KEY_B } from '../encryption-keys.js';
 import type { NodeProcess, Variables } from '../node-process.js';
 import { launchNode, temporaryDir } from './launch.js';
@@ -62,7 +62,7 @@ const newCluster = async (members: string, env: Variables = {}) => {
       mounts.push(join(dir, id));
     },
     async plan(source: string, more: readonly string[] = [], name = 'plan.json'): Promise<void> {
-      writeFileSync(join(dir, name), await succeeding(['restore', source, '--members', members, ...more], env));
+      writeFileSync(join(dir, name), await succeeding(['restore', source, '--replace', '--members', members, ...more], env));
     },
     async restore(source: string, restored = ids, plan?: string, more: readonly string[] = []): Promise<void> {
       for (const id of restored) {
@@ -112,6 +112,7 @@ const backUp = async (
   try {
     await using client = await NoriClient.connect({ endpoints: [node.rpc], timeoutMs: 60_000 });
     await fill(client);
+    await succeeding(['backup', 'init', destination], env);
     await succeeding(['backup', destination, '--endpoints', node.rpc, '--max-mb-per-s', '1000'], env);
     const rows = await exported(['--endpoints', node.rpc]);
     await client.put('after the backup', '');
@@ -149,11 +150,11 @@ test.skipIf(!IS_SOAK || skipping(!canMount, 'run as root on Linux, to mount a tm
     };
     const rows = await backUp(cluster.dir, backups, fill, {}, MANY_GROUPS);
     for (const id of cluster.ids) cluster.mount(id, 38 * MIB);
-    expect(await norikv(['restore', backups, '--data-dir', join(cluster.dir, 'db1')])).toMatchObject({
+    expect(await norikv(['restore', backups, '--replace', '--data-dir', join(cluster.dir, 'db1')])).toMatchObject({
       code: 1,
       stderr: expect.stringMatching(/needs \d+ MiB .* 3[78] MiB free.*--members/),
     });
-    await cluster.plan(backups, ['--at', 'b1', '--replace']);
+    await cluster.plan(backups, ['--at', 'b1']);
     await cluster.restore(backups);
     await cluster.start(...cluster.ids);
     expect(await cluster.check()).toBe(0);
@@ -238,13 +239,13 @@ test('a recovery from quorum loss is restored into three nodes', LONG, async () 
   await lost.check();
   const rows = await lost.rows();
   await lost.kill('db2', 'db3');
-  const backups = join(lost.dir, 'backups');
+  const backups = newDestination(join(lost.dir, 'backups'));
   const recover = ['recover', backups, '--lost', 'db2,db3', '--yes', '--endpoints', lost.endpoints().join()];
   const printed = await eventually(() => succeeding(recover), WAIT);
   expect(printed).toContain(`norikv restore ${backups} --at b1 --replace --members db1,db2,db3 > plan.json`);
   await lost.kill('db1');
   const cluster = await newCluster('db1,db2,db3');
-  await cluster.plan(backups, ['--at', 'b1', '--replace']);
+  await cluster.plan(backups, ['--at', 'b1']);
   await cluster.restore(backups);
   await cluster.start(...cluster.ids);
   expect(await cluster.check()).toBe(0);

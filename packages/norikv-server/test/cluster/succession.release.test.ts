@@ -13,7 +13,7 @@ import { loadConfig } from '../../src/config/load.js';
 import { startNode } from '../../src/node.js';
 import { silentLogger } from '../../src/ports/logger.js';
 import { directoryWith, leafFiles, nodeFiles, ROOT_TOKEN } from '../adapters/support/certs-dir.js';
-import { launch, norikv } from '../cli/norikv.js';
+import { launch, norikv, newDestination } from '../cli/norikv.js';
 import { KEY_A } from '../encryption-keys.js';
 import { withInit } from './init-request.js';
 
@@ -39,6 +39,7 @@ const setUp = async () => {
     onTestFinished(() => node.stop('the test is over'));
     return node;
   };
+  for (const name of ['backups', 'saved']) newDestination(join(dir, name));
   writeFileSync(join(dir, 'backup.key'), KEY_A);
   const envOf = (nodes: readonly number[]) => ({
     ...{ NORIKV_TOKEN: ROOT_TOKEN, NORIKV_CERTS_DIR: dir },

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { sleep } from 'nori-testkit';
 import { NoriClient as WebClient } from 'norikv-client/web';
 import { expect, onTestFinished, test } from 'vitest';
-import { norikv } from '../cli/norikv.js';
+import { norikv, newDestination } from '../cli/norikv.js';
 import { NO_BALLAST, ServerCluster } from './server-cluster.js';
 
 const timeoutMs = 60_000;
@@ -53,7 +53,7 @@ test('a live map follows a restored cluster, and ends at an unrelated one', { ti
   };
   const run = async (...args: string[]): Promise<void> => expect(await norikv(args)).toMatchObject({ code: 0 });
   await db.put('saved', '');
-  await run('backup', backups, '--endpoints', one.rpc(1));
+  await run('backup', newDestination(backups), '--endpoints', one.rpc(1));
   await db.put('lost', '');
   const maps = await Promise.all(clients.map((client) => client.liveMap({ onError: () => {} })));
   const states = (): Set<string> => new Set(maps.map((map) => `${[...map.keys()]} ${map.stale} ${map.error?.code}`));

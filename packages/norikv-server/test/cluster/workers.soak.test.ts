@@ -5,7 +5,7 @@ import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { NoriClient } from 'norikv-client';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { norikv } from '../cli/norikv.js';
+import { norikv, newDestination } from '../cli/norikv.js';
 import { NO_BALLAST, ServerCluster } from './server-cluster.js';
 
 const GROUPS = 12;
@@ -138,10 +138,11 @@ describe('a cluster with workers', { timeout: 400_000, sequential: true }, () =>
 
   test('is backed up, and restored into a node with other workers', async () => {
     const written = [...load.written];
-    await succeed(['backup', inDir('backups')]);
+    await succeed(['backup', newDestination(inDir('backups'))]);
     const { code, stderr } = await norikv([
       'restore',
       inDir('backups'),
+      '--copy',
       '--node-id',
       'n4',
       '--data-dir',
@@ -178,10 +179,10 @@ describe('a cluster with workers', { timeout: 400_000, sequential: true }, () =>
     // A check waits until every replica has all entries.
     await succeed(['check']);
     await Promise.all([nodes.n2.kill(), nodes.n3.kill()]);
-    const recover = () => run(['recover', inDir('backups'), '--lost', 'n2,n3', '--yes'], ['n1']);
+    const recover = () => run(['recover', newDestination(inDir('backups')), '--lost', 'n2,n3', '--yes'], ['n1']);
     await expect.poll(async () => (await recover()).text, WAIT).toMatch(/Lost: n2, n3\. Surviving: n1\.[^~]*$/);
     await nodes.n1.stop();
-    await norikv(['restore', inDir('backups'), '--node-id', 'n1', '--data-dir', inDir('recovered')]);
+    await norikv(['restore', inDir('backups'), '--replace', '--node-id', 'n1', '--data-dir', inDir('recovered')]);
     await start('n1', 1, { dataDir: inDir('recovered'), seeds: ['n1'] });
     await expectWritten(['n1'], load.written);
   });

@@ -84,7 +84,8 @@ export class BackupArchive {
   async plan(id: string, members: readonly PlannedNode[], groupCount: number, more = {}): Promise<RestorePlan> {
     const randomBytes = (length: number): Uint8Array => this.#rng.bytes(length);
     const nowMs = this.#sim.clock.now();
-    return makePlan({ reader: await this.#read(id), members, groupCount, replaces: true, nowMs, randomBytes, ...more });
+    const reader = await this.#read(id);
+    return makePlan({ reader, users: reader.backup, members, groupCount, replaces: true, nowMs, randomBytes, ...more });
   }
 
   /** A disk with a node's share, on which an earlier attempt may have lost power. A restore that returns is durable. */

@@ -4,8 +4,9 @@ import { BackupError } from '../backup-error.js';
 import { FolderStore } from '../stores/folder-store.js';
 import type { ObjectStore } from '../stores/object-store.js';
 import type { BackupSummary } from './backup.js';
+import { assertInitialized } from './initialized-store.js';
 import { folderOf, listBackups, MARKER, summaryOf } from './layout.js';
-import { encodeMarker, type Marker, noRepository, readMarker } from './marker.js';
+import { encodeMarker, type Marker, readMarker } from './marker.js';
 import { listRestores, type NotedRestore } from './notes.js';
 import { listWithKeys } from './repository.js';
 import type { WriterOptions } from './writer.js';
@@ -52,7 +53,7 @@ export class Destination {
     this.#marker = marker;
   }
 
-  /** Also accepts a destination without a repository. @throws BackupError `REPOSITORY_NEWER_FORMAT` */
+  /** Also accepts a place that is no destination. @throws BackupError `REPOSITORY_NEWER_FORMAT` */
   static async read(store: ObjectStore): Promise<Destination> {
     return new Destination(store, await readMarker(store));
   }
@@ -60,7 +61,7 @@ export class Destination {
   /** @throws BackupError `REPOSITORY_NOT_FOUND`, `REPOSITORY_NEWER_FORMAT` */
   static async open(store: ObjectStore): Promise<Destination> {
     const destination = await Destination.read(store);
-    if (destination.#marker === undefined) throw noRepository(store);
+    if (destination.#marker === undefined) await assertInitialized(store);
     return destination;
   }
 
@@ -133,7 +134,7 @@ export class Destination {
       throw new BackupError(
         'REPOSITORY_FOREIGN',
         `${store.location} holds the backups of cluster ${current}, and this is cluster ${clusterId}. No backup was ` +
-          'added. Check --endpoints, or use another destination. A cluster that was restored without --replace ' +
+          'added. Check --endpoints, or use another destination. A cluster that was restored with --copy ' +
           'needs its own.',
       );
     }

@@ -8,6 +8,8 @@ const MANIFESTS = 'backups/';
 export const OBJECTS = 'objects/';
 export const LOCKS = 'locks/';
 export const NOTES = 'notes/';
+/** An empty object that marks a destination before it has a marker. Every release ignores an unknown note. */
+export const INITIALIZED: string = `${NOTES}initialized`;
 /** Two levels down, where a backup does not remove the temporary file of a running undo. */
 export const UNDO_RECORDS = 'undo/records/';
 /** As much of the marker or a lock as is read. A longer one is damaged. */

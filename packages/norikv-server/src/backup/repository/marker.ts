@@ -75,8 +75,8 @@ const rebuildMarker = async (store: ObjectStore, damage: DamageError): Promise<M
   return succession.length === 0 ? undefined : { clusterId: first ?? UNKNOWN_CLUSTER, succession, damage };
 };
 
-/** Creates a repository, unless the destination holds other files. A concurrent command may have created it first. */
-export const createMarker = async (store: ObjectStore, clusterId: string): Promise<Marker> => {
+/** @throws BackupError `REPOSITORY_FOREIGN` */
+export const assertNoOtherFiles = async (store: ObjectStore): Promise<void> => {
   for await (const { name } of store.list('')) {
     if (mayBeInRepository(name)) continue;
     throw new BackupError(
@@ -85,6 +85,11 @@ export const createMarker = async (store: ObjectStore, clusterId: string): Promi
         'Nothing was written. Choose an empty or new destination.',
     );
   }
+};
+
+/** Creates a repository, unless the destination holds other files. A concurrent command may have created it first. */
+export const createMarker = async (store: ObjectStore, clusterId: string): Promise<Marker> => {
+  await assertNoOtherFiles(store);
   const marker = { clusterId, succession: [clusterId], damage: undefined };
   if (await store.create(MARKER, encodeMarker(clusterId))) return marker;
   return (await readMarker(store)) ?? { ...marker, damage: new DamageError(store, MARKER, 'is damaged') };

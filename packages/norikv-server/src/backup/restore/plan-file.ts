@@ -9,12 +9,12 @@ import { asClusterId, asCount, asFields, asList, asText, type Fields, optional }
 import { replicationFactorOf, workersOf } from './initial-cluster.js';
 import { planRefusal, type RestorePlan } from './plan.js';
 
-/** Only a plan with `predecessors` has this format. A reader of format 1 would derive another cluster ID from it. */
-const FORMAT = 2;
+/** Format 2 adds `predecessors`, and 3 `users`. A reader that ignored either would restore another cluster. */
+const FORMAT = 3;
 const COPY_ADVICE = 'Copy the output of norikv restore --members to this node unchanged';
 
 const fieldsOf = ({ groups, ...rest }: RestorePlan): Fields => ({
-  restorePlan: rest.predecessors === undefined ? 1 : FORMAT,
+  restorePlan: rest.users !== undefined ? FORMAT : rest.predecessors !== undefined ? 2 : 1,
   ...rest,
   groups: groups.map((workers) => workers.join(' ')),
 });
@@ -71,8 +71,14 @@ const parse = (text: string, name: string): Fields => {
   }
 };
 
+const decodeBackup = ({ id, clusterId, digest }: Fields): RestorePlan['backup'] => ({
+  id: asText(id, /^b\d+$/),
+  clusterId: asClusterId(clusterId),
+  digest: asText(digest, /^[0-9a-f]{64}$/),
+});
+
 const decodeFields = (fields: Fields): RestorePlan => {
-  const backup = asFields(fields.backup);
+  const users = optional(fields.users, asFields);
   const predecessors = optional(fields.predecessors, asFields);
   const members = asList(fields.members)
     .map(asFields)
@@ -94,11 +100,8 @@ const decodeFields = (fields: Fields): RestorePlan => {
     release: asText(fields.release, /^[\w.+-]+$/),
     createdAtMs: asCount(fields.createdAtMs),
     nonce: asText(fields.nonce, /^[0-9a-f]{32}$/),
-    backup: {
-      id: asText(backup.id, /^b\d+$/),
-      clusterId: asClusterId(backup.clusterId),
-      digest: asText(backup.digest, /^[0-9a-f]{64}$/),
-    },
+    backup: decodeBackup(asFields(fields.backup)),
+    ...(users && { users: { ...decodeBackup(users), revision: asCount(users.revision) } }),
     replaces: fields.replaces === true,
     ...(predecessors && {
       predecessors: {

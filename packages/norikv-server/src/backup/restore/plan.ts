@@ -4,6 +4,7 @@ import { capabilitiesOf } from '../../domain/cluster/capabilities.js';
 import { FEATURE_LEVEL } from '../../domain/cluster/features.js';
 import type { MemberId } from '../../domain/cluster/hosts.js';
 import { toHex } from '../../domain/codec/hex.js';
+import { UserTable } from '../../domain/users/user-table.js';
 import { BackupError } from '../backup-error.js';
 import type { Backup, BackupReader } from '../repository/backup.js';
 import { checkFeatureLevel } from './archived-groups.js';
@@ -14,6 +15,12 @@ const HOUR_MS = 3_600_000;
 export const PLAN_LIFETIME_MS = 24 * HOUR_MS;
 /** A time in 2001. A clock that was never set shows an earlier one. */
 const UNSET_CLOCK_MAX_S = 1e9;
+
+interface PlannedBackup {
+  readonly id: string;
+  readonly clusterId: string;
+  readonly digest: string;
+}
 
 /**
  * Every input of a restore (docs/formats/restore-plan.md). Raft takes replicas at the same position for equal, and
@@ -26,7 +33,9 @@ export interface RestorePlan {
   readonly createdAtMs: number;
   /** Random, so that no two plans give the same cluster ID. */
   readonly nonce: string;
-  readonly backup: { readonly id: string; readonly clusterId: string; readonly digest: string };
+  readonly backup: PlannedBackup;
+  /** The backup whose users the cluster gets, and their revision. Absent if it gets none. */
+  readonly users?: PlannedBackup & { readonly revision: number };
   /** Whether the clients of the backup's cluster accept the new one. */
   readonly replaces: boolean;
   /** Absent unless it replaces another cluster than the backup's, or has to succeed an earlier restore too. */
@@ -40,7 +49,7 @@ export interface RestorePlan {
   readonly groups: readonly (readonly MemberId[])[];
   /** Present if nobody has chosen its one group, so that the cluster splits by itself when it grows. */
   readonly hasDefaultGroup?: true;
-  /** Present if the cluster gets none of the backup's users, and its restore leaves no note in the destination. */
+  /** Present if the cluster replaces none, so that its restore leaves no note in the destination. */
   readonly isCopy?: true;
 }
 
@@ -58,7 +67,8 @@ export interface PlanRequest {
   readonly groupCount: number;
   readonly hasDefaultGroup?: boolean;
   readonly replaces: boolean;
-  readonly isCopy?: boolean | undefined;
+  /** The backup whose users the cluster gets. Undefined: it gets none. */
+  readonly users: Backup | undefined;
   /** Default: the backup's cluster. */
   readonly predecessors?: Predecessors | undefined;
   readonly nowMs: number;
@@ -67,7 +77,7 @@ export interface PlanRequest {
 
 /** Needs only the manifest. @throws BackupError */
 export const makePlan = async (request: PlanRequest): Promise<RestorePlan> => {
-  const { reader, groupCount, replaces, nowMs, randomBytes } = request;
+  const { reader, groupCount, replaces, users, nowMs, randomBytes } = request;
   const { backup } = reader;
   checkFeatureLevel(backup);
   const members = request.members.toSorted((a, b) => (a.id < b.id ? -1 : 1));
@@ -77,7 +87,8 @@ export const makePlan = async (request: PlanRequest): Promise<RestorePlan> => {
     release: capabilitiesOf(VERSION).encoded,
     createdAtMs: Math.floor(nowMs),
     nonce: toHex(randomBytes(16)),
-    backup: { id: backup.id, clusterId: backup.clusterId, digest: digestOf(backup) },
+    backup: referenceTo(backup),
+    ...(users && { users: { ...referenceTo(users), revision: UserTable.decode(users.users).revision } }),
     replaces,
     ...(!isDirect && { predecessors: { replacedClusterId, newestClusterId } }),
     term: termAfter(backup, nowMs),
@@ -85,9 +96,15 @@ export const makePlan = async (request: PlanRequest): Promise<RestorePlan> => {
     members,
     groups: placeReplicas(members, groupCount, backup.replicationFactor),
     ...(request.hasDefaultGroup && { hasDefaultGroup: true }),
-    ...(request.isCopy && { isCopy: true }),
+    ...(!replaces && { isCopy: true }),
   };
 };
+
+const referenceTo = (backup: Backup): PlannedBackup => ({
+  id: backup.id,
+  clusterId: backup.clusterId,
+  digest: digestOf(backup),
+});
 
 /** Leaves out where the bytes are stored, which a prune changes. */
 const digestOf = (backup: Backup): string => {
@@ -116,7 +133,7 @@ const termAfter = (backup: Backup, nowMs: number): number => {
   return isBehind ? Math.max(nowS, termMin, Math.floor(backup.timeMs / 1000)) : nowS;
 };
 
-/** The cluster whose place the plan's cluster takes. Null without `--replace`. */
+/** The cluster whose place the plan's cluster takes. Null for a copy. */
 export const replacedBy = ({ replaces, predecessors, backup }: RestorePlan): string | null =>
   replaces ? (predecessors?.replacedClusterId ?? backup.clusterId) : null;
 
@@ -155,7 +172,16 @@ export const checkPlan = (plan: RestorePlan, nodeId: string, nowMs: number): Pla
 };
 
 /** @throws BackupError `RESTORE_REFUSED` unless the plan was written for this backup */
-export const checkPlannedBackup = ({ backup: planned }: RestorePlan, backup: Backup): void => {
+export const checkPlannedBackup = (plan: RestorePlan, backup: Backup): void => checkDigest(plan.backup, backup);
+
+/** The users of the new cluster. @throws BackupError `RESTORE_REFUSED` unless the plan takes them from this backup */
+export const usersOf = ({ users }: RestorePlan, backup: Backup): UserTable => {
+  if (users === undefined) return UserTable.EMPTY;
+  checkDigest(users, backup);
+  return UserTable.decode(backup.users);
+};
+
+const checkDigest = (planned: PlannedBackup, backup: Backup): void => {
   if (digestOf(backup) === planned.digest) return;
   const found = backup.clusterId === planned.clusterId ? 'has other contents' : `is of cluster ${backup.clusterId}`;
   throw planRefusal(

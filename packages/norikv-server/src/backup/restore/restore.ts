@@ -20,14 +20,14 @@ import { isMainWorker, type MemberId } from '../../domain/cluster/hosts.js';
 import { MetaState } from '../../domain/cluster/meta-state.js';
 import { PROTOCOL_VERSION } from '../../domain/cluster/node-descriptor.js';
 import { ByteWriter } from '../../domain/codec/byte-writer.js';
-import { UserTable } from '../../domain/users/user-table.js';
+import type { UserTable } from '../../domain/users/user-table.js';
 import { INHERITED_TABLE_ID } from '../../ports/storage.js';
 import { BackupError } from '../backup-error.js';
-import type { BackupReader } from '../repository/backup.js';
+import type { Backup, BackupReader } from '../repository/backup.js';
 import { checkFeatureLevel } from './archived-groups.js';
 import { GroupReplay, type ReplayOptions } from './group-replay.js';
 import { metaConfigOf, workersOf, zonesOf } from './initial-cluster.js';
-import { checkPlan, checkPlannedBackup, NEW_PLAN_ADVICE, planRefusal, type RestorePlan } from './plan.js';
+import { checkPlan, checkPlannedBackup, NEW_PLAN_ADVICE, planRefusal, type RestorePlan, usersOf } from './plan.js';
 import { clusterIdOf } from './plan-file.js';
 import { type DoubtfulTxn, PreparedTxns } from './prepared-txns.js';
 import { asRestoreError } from './restore-error.js';
@@ -42,6 +42,8 @@ const META_POSITION = { term: 2, index: 3 };
 export interface RestoreOptions extends RestoreEnvironment {
   readonly reader: BackupReader;
   readonly plan: RestorePlan;
+  /** The backup that the plan takes its users from, if that is not the reader's. */
+  readonly usersBackup?: Backup | undefined;
   /** Must be blank, missing, or left by an interrupted restore. */
   readonly dataDir: string;
   readonly nodeId: string;
@@ -86,7 +88,7 @@ interface WorkerStore {
  *  2. Rebuild each worker's groups at the cut: in place ({@link GroupReplay}), or for another group count.
  *  3. Store each group's applied state without its configuration, so that the planned replicas become its voters, and
  *     with the plan's term, so that no version of the source cluster is issued again.
- *  4. Write the meta state of a bootstrapped cluster with the backup's users. The node therefore never serves without
+ *  4. Write the meta state of a bootstrapped cluster with the plan's users. The node therefore never serves without
  *     the users. Record the backup as the new cluster's last one.
  *  5. Create each worker's Raft log.
  *  6. Commit the directory.
@@ -102,7 +104,7 @@ export const restoreBackup = async (options: RestoreOptions): Promise<RestoreRep
   checkPlannedBackup(plan, backup);
   const target = new TargetDir(baseFileSystem(fs), dataDir, identityFor(options, nodeId));
   try {
-    const state = metaStateOf(plan, plan.isCopy ? UserTable.EMPTY : UserTable.decode(backup.users));
+    const state = metaStateOf(plan, usersOf(plan, options.usersBackup ?? backup));
     const share = new Share(backup, plan, workers);
     await target.open();
     await refuseSecondRun(options);

@@ -36,6 +36,8 @@ export interface FollowOptions extends Omit<TakeOptions, 'onRetry'> {
   /** Prunes the backups that are this much older than the latest one. Undefined keeps all. */
   readonly keepMs?: number | undefined;
   readonly onEvent: (event: FollowEvent) => void;
+  /** Checks the destination. A cut that is not stored would otherwise count as a backup in one that has vanished. */
+  readonly beforeCut?: () => Promise<void>;
   readonly signal: AbortSignal;
 }
 
@@ -91,6 +93,7 @@ class Follower {
   async #attempt(startedMs: number): Promise<boolean> {
     const { clock, keepMs, onEvent } = this.#options;
     try {
+      await this.#options.beforeCut?.();
       await this.#takeCut(startedMs);
       this.#maintain();
     } catch (error) {

@@ -10,12 +10,19 @@ const CA_BYTES_MAX = 4 * 2 ** 20;
 /** A URL, or a mistyped one such as `s3:/bucket` or `s3//bucket`, which would otherwise become a local directory. */
 const URL_LIKE = /^(?:[a-z][a-z0-9+.-]+:\/|s3(?::|;|\/\/))/i;
 
-/** Reads and creates nothing at the destination. @throws CommandFailure or ConfigError */
-export const openDestination = (text: string): Promise<ObjectStore> => open(text);
+/** Reads and creates nothing. The store refuses writes while the place is not a destination. @throws CommandFailure */
+export const openDestination = async (text: string): Promise<ObjectStore> => guarded(await open(text));
 
 /** Like {@link openDestination}, for a command that adds a backup: refuses a path inside a node's data directory. */
 export const openDestinationToWrite = async (text: string): Promise<ObjectStore> =>
+  guarded(await openNewDestination(text));
+
+/** Like {@link openDestinationToWrite}, but its first write creates the place. Only for `norikv backup init`. */
+export const openNewDestination = async (text: string): Promise<ObjectStore> =>
   open(text, (await import('./data-dir-check.js')).checkOutsideDataDir);
+
+const guarded = async (store: ObjectStore): Promise<ObjectStore> =>
+  new (await import('../../backup/repository/initialized-store.js')).InitializedStore(store);
 
 const open = async (text: string, checkDir?: (dir: string) => Promise<void>): Promise<ObjectStore> => {
   const given = trimmed(text);

@@ -13,7 +13,7 @@ import { StopSignal } from '../stop-signal.js';
 import { formatBytes } from '../units.js';
 import { openDestination } from './destination.js';
 import { countOf } from './list.js';
-import { formatTime } from './time.js';
+import { describeMissing, formatTime } from './time.js';
 
 const DAY_MS = 86_400_000;
 const KEEP_DAYS_MAX = 36_500;
@@ -45,7 +45,9 @@ export const pruneCommand = (): Command =>
       const isDryRun = flags.dryRun === true;
       const { Destination } = await import('../../backup/repository/destination.js');
       const opened = await Destination.open(await openDestination(destination));
-      const store = opened.storeOf(opened.succession.at(-1)!);
+      const current = opened.succession.at(-1);
+      if (current === undefined) throw new BackupError('BACKUP_NOT_FOUND', describeMissing([], undefined));
+      const store = opened.storeOf(current);
       // The cluster may have been replaced by one that has not taken a backup yet.
       const [restore] = await opened.unsavedRestores(await opened.list());
       if (restore !== undefined) {

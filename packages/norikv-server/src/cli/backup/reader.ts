@@ -1,6 +1,5 @@
 // Opens one backup for `norikv restore` and `norikv export --from`.
 import { randomBytes } from 'node:crypto';
-import type { EncryptionKey } from 'nori-io';
 import { BackupError } from '../../backup/backup-error.js';
 import type { BackupReader } from '../../backup/repository/backup.js';
 import { type ClusterBackup, Destination } from '../../backup/repository/destination.js';
@@ -8,7 +7,7 @@ import { deleteNotes, noteDamage, PIN_MS, pinBackup } from '../../backup/reposit
 import { Repository } from '../../backup/repository/repository.js';
 import type { ObjectStore } from '../../backup/stores/object-store.js';
 import { openDestination } from './destination.js';
-import { type BackupKeyFlags, loadBackupKeys, refusePlaintext } from './keys.js';
+import { type BackupKeyFlags, type BackupKeys, loadBackupKeys, refusePlaintext } from './keys.js';
 import { parseAt, selectBackup } from './time.js';
 
 export interface BackupChoice extends BackupKeyFlags {
@@ -25,7 +24,7 @@ export interface BackupOrigin {
   readonly selected: ClusterBackup;
   /** The repository of the backup's cluster. */
   readonly store: ObjectStore;
-  readonly keys: readonly EncryptionKey[];
+  readonly keys: BackupKeys;
 }
 
 /** Pins the backup against prunes while `use` runs, and reports any damage to the next backup command. */
@@ -47,7 +46,7 @@ export const withBackup = async <T>(
   return withPin(store, id, async () => {
     const reader = await (await Repository.open(store)).read(id, keys.keys);
     refusePlaintext(keys, reader.backup);
-    return use(reader, { destination, backups, selected, store, keys: keys.keys });
+    return use(reader, { destination, backups, selected, store, keys });
   });
 };
 

@@ -6,7 +6,7 @@ import { systemClock as clock, type EncryptionKey } from 'nori-io';
 import { BackupError } from '../../backup/backup-error.js';
 import { type Backup, CLOCK_TOLERANCE_MS, type PruneReport } from '../../backup/repository/backup.js';
 import { Destination } from '../../backup/repository/destination.js';
-import { listBackups } from '../../backup/repository/layout.js';
+import { assertInitialized } from '../../backup/repository/initialized-store.js';
 import { noteReplacing } from '../../backup/repository/notes.js';
 import { Repository } from '../../backup/repository/repository.js';
 import type { ObjectStore } from '../../backup/stores/object-store.js';
@@ -68,14 +68,13 @@ export const runBackup = async (session: SessionOptions, dest: string, request: 
   const line = new ProgressLine();
   let hasFollowed = false;
   const backUp = async (source: BackupSource): Promise<void> => {
-    // Nothing is created at the destination before the cluster has responded.
     const layout = await abortable(source.layout(), signal);
-    const { clusterId, lastBackupMs, isReplaced } = layout;
+    const { clusterId, isReplaced } = layout;
     // Its successor may not have taken a backup yet. Until then, only the notes of its restore protect the destination.
     const keepMs = isReplaced ? undefined : request.keepMs;
     if (isReplaced)
       line.note(`WARNING: A restore has replaced cluster ${clusterId}, so none of its backups is pruned.`);
-    const destination = await abortable(Destination.read(store), signal);
+    const destination = await abortable(Destination.open(store), signal);
     const target = await abortable(
       destination.targetFor(clusterId, request.takesOver ? 'take-over' : 'continue'),
       signal,
@@ -126,19 +125,12 @@ export const runBackup = async (session: SessionOptions, dest: string, request: 
       signal,
     };
     try {
-      if (
-        lastBackupMs !== undefined &&
-        writer.latest === undefined &&
-        (await listBackups(target.previous)).length === 0
-      ) {
-        line.note(
-          `WARNING: ${store.location} has no backups, although the cluster has one of ${formatTime(lastBackupMs)}. ` +
-            'Unless this destination is meant to be new, check its name, and that its disk is mounted.',
-        );
-      }
       for (const note of keepMs === undefined ? [] : await describeReplaced(destination)) line.note(note);
       if (intervalMs === undefined) await runOnce(options, store, keepMs, session.output, line);
-      else await followCluster({ ...options, intervalMs, keepMs, ...followOutput(store, session.output, line) });
+      else {
+        const output = followOutput(store, session.output, line);
+        await followCluster({ ...options, intervalMs, keepMs, ...output, beforeCut: () => assertInitialized(store) });
+      }
     } finally {
       const latestId = writer.latest?.id;
       for (const each of latestId === undefined ? [] : unsaved) await noteReplacing(store, { ...each, latestId });

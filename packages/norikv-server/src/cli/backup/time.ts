@@ -82,8 +82,9 @@ export const selectBackup = async <T extends Selectable>(
   repository: { list(): Promise<readonly T[]> },
   at: string | undefined,
   print: (line: string) => void = writeError,
+  option = '--at',
 ): Promise<T> => {
-  const selector = parseAt(at);
+  const selector = parseAt(at, option);
   const backups = await repository.list();
   const backup = findBackup(backups, selector);
   if (backup === undefined) throw new BackupError('BACKUP_NOT_FOUND', describeMissing(backups, selector));
@@ -91,7 +92,7 @@ export const selectBackup = async <T extends Selectable>(
   const namesakes = selector !== undefined && 'id' in selector ? backups.filter((each) => hasId(each, selector)) : [];
   if (namesakes.length > 1 && namesakes.at(-1)!.clusterId !== backup.clusterId) {
     const choices = namesakes.map((each) => `${qualifiedId(each)} of ${formatTime(each.timeMs)}`);
-    throw usageFailure(`--at: several clusters have a backup ${backup.id}; write ${choices.join(', or ')}`);
+    throw usageFailure(`${option}: several clusters have a backup ${backup.id}; write ${choices.join(', or ')}`);
   }
 
   if (selector === undefined) print(`Using the latest backup, ${nameOf(backup)}.`);

@@ -16,6 +16,7 @@ import { prepareFolders } from '../prepare/node-folders.js';
 import { checkSafeToStop } from '../safe-to-stop.js';
 import type { SessionOptions } from '../session.js';
 import { upgradeObstacle } from '../upgrade-obstacle.js';
+import { listUsers } from '../user/calls.js';
 import { type Archive, readArchive } from './archive.js';
 import { noteCluster } from './first-start.js';
 import { Machine } from './machine.js';
@@ -178,6 +179,12 @@ export class Fleet {
   async members({ folder }: Machine): Promise<string[]> {
     const view = await viewOf(this.session, endpointOf(folder.config)).catch(messageOf);
     return typeof view === 'string' ? [] : distinctHosts(view.nodes.map(({ nodeId }) => nodeId));
+  }
+
+  /** How often the users of the serving cluster have changed. Undefined if it does not say, as without TLS. */
+  async usersRevision(): Promise<number | undefined> {
+    const listing = await listUsers(this.session).catch(messageOf);
+    return typeof listing === 'string' ? undefined : Number(listing.revision);
   }
 
   /** Why an upgraded node could not run beside these machines' nodes. Undefined if it could. */

@@ -65,7 +65,8 @@ const runSteps = async (options: FleetOptions, request: RehearsalRequest, signal
   await say('Restoring the latest backup into a temporary node, which cannot disturb the cluster.');
   const startMs = performance.now();
   const flags = [`--node-id=${NODE_ID}`, `--data-dir=${DATA}`, `--data-encryption-key-file=${KEY}`, '--output=json'];
-  const { backup, time } = JSON.parse(await runOwnCommand(['restore', from, ...flags], variables, signal));
+  const mode = ['--copy', '--users-at=latest'];
+  const { backup, time } = JSON.parse(await runOwnCommand(['restore', from, ...mode, ...flags], variables, signal));
   const age = formatDuration(Math.max(0, Date.now() - Date.parse(time)));
   await say(`Restored backup ${backup} of ${time} (${age} ago) in ${formatDuration(performance.now() - startMs)}.`);
   await readCopy(request.get);
@@ -141,7 +142,7 @@ const readCopy = async (key: string | undefined): Promise<void> => {
   }
 };
 
-/** A restore brings back the users of the backup, so a newer token would stop working. */
+/** A restore brings back the users of the latest backup, so a newer token would stop working. */
 const checkTokens = async (connection: { endpoints: string[]; tls: { caFile: string } }): Promise<void> => {
   const { endpoints } = connection;
   for (const tokenFile of (await readdir('.')).filter((name) => name.endsWith('.token'))) {

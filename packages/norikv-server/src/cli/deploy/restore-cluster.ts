@@ -28,6 +28,7 @@ import {
 
 export interface RestoreRequest extends SwitchRequest {
   readonly at: string | undefined;
+  readonly usersAt?: string | undefined;
   readonly from: string | undefined;
   readonly discardsOldData: boolean;
   /** The new cluster is unrelated to that of the backups, and has none of its users. */
@@ -59,7 +60,8 @@ const COPY_ADVICE = 'Run it in a directory of its own, which `norikv prepare` ha
  *
  *  1. Check every machine. Fix the backup, verify it, and write the plan, or take both from an interrupted run.
  *  2. Let every machine read its share, and check its space.
- *  3. Print the steps, and have the replaced cluster confirmed.
+ *  3. Print the steps, and have the replaced cluster confirmed. If its users have changed since its latest backup, back
+ *     it up and plan again, so that the new cluster has every revocation.
  *  4. Restore each share beside the node's data, while the old cluster still serves.
  *  5. Back that cluster up.
  *  6. Stop it, exchange the data, and start the new one ({@link switchOver}).
@@ -108,15 +110,27 @@ class ClusterRestore {
     // A command from the shell's history is refused before it reads a whole backup.
     if (request.confirmed && old.clusterId && !resumed) await confirm(fleet, old.clusterId, request);
     const isOwn = !request.isCopy && old.clusterId !== undefined && isSameLineage(old.clusterId, listing.clusterId);
-    const { record, undone, regrouping }: Planned = resumed
-      ? { record: resumed, undone: [] }
-      : await this.#plan(await this.#clusterToSucceed(listing, isOwn ? old.clusterId : undefined));
-    const { clusterId } = record;
-    const lacking = pending.filter(({ state }) => state.staged !== clusterId);
+    const plan = async (at: string | undefined): Promise<Planned> =>
+      this.#plan(await this.#clusterToSucceed(listing, isOwn ? old.clusterId : undefined), at);
+    const planned: Planned = resumed ? { record: resumed, undone: [] } : await plan(request.at);
+    const { undone, regrouping } = planned;
+    let { record } = planned;
+    let { clusterId } = record;
+    let lacking = pending.filter(({ state }) => state.staged !== clusterId);
     const cramped = await this.#checkShares(record, lacking);
     // With another cluster's backups in --from, the destination of the nightly job is still that of the serving one.
     const hasDestination = isOwn || (backups.destination ?? this.#from) !== this.#from;
     const takesLastBackup = old.isServing && hasDestination && request.takesLastBackup;
+    const hasNewerUsers = async (): Promise<boolean> =>
+      isOwn &&
+      old.isServing &&
+      record.usersAt === undefined &&
+      ((await fleet.usersRevision()) ?? 0) > (record.plan.users?.revision ?? 0);
+    const takesNewUsers =
+      takesLastBackup &&
+      (backups.destination === undefined || this.#isOwnDestination) &&
+      !machines.some(({ state }) => state.target || state.cluster === clusterId) &&
+      (await hasNewerUsers());
 
     const age = formatDuration(Math.max(0, Date.now() - Date.parse(record.time)));
     const kept = pending.filter((machine) => hasData(machine) && !cramped.includes(machine));
@@ -129,10 +143,11 @@ class ClusterRestore {
         `(${age} ago) from ${this.#from}, as cluster ${clusterId} on ${idsOf(machines)}.`,
       isOvertaken && `There are later backups, up to ${latest}. --at selects one of them instead.`,
       pending.length > 0 && `${describeReplaced(old, record, isOwn)} Writes since the backup will be missing.`,
-      request.isCopy && `It is a copy without users, which cluster ${listing.clusterId} does not learn of.`,
+      request.isCopy && `It is a copy${record.usersAt === undefined ? ' without users' : ''}, which cluster ${listing.clusterId} does not learn of.`,
       mayMeanCopy &&
         `WARNING: It becomes the successor of cluster ${record.replacesClusterId}, with its users, for its clients and ` +
           'in its backups. For a staging cluster, use --copy instead.',
+      !takesNewUsers && record.plan.users && `The users are those of backup ${record.plan.users.id}.`,
       regrouping,
       ...undone.map((each) => `It goes back behind the earlier restore that created cluster ${each.clusterId}.`),
       old.isServing && (takesLastBackup ? 'A last backup is taken first.' : 'NO last backup is taken.'),
@@ -154,13 +169,22 @@ class ClusterRestore {
     if (!machines.some(({ state }) => state.target || state.cluster === clusterId)) {
       fleet.outcome = `No node was stopped. ${RESUME}${back ? ` To give up, run ${back}.` : ''}`;
     }
-    await fleet.each(machines, (machine) => machine.run('begin_restore', machine.dataDir, JSON.stringify(record)));
+    await this.#begin(record);
+    if (takesNewUsers) {
+      await say('The users have changed since the latest backup, so the plan is written again after a new one.');
+      await this.#backUp();
+      record = { ...(await plan(record.at)).record, requestedAt: record.requestedAt, hasOwnBackup: true };
+      ({ clusterId } = record);
+      lacking = pending;
+      await fleet.each(machines, (machine) => machine.shell.put({ 'plan.json': JSON.stringify(record.plan) }));
+      await this.#begin(record);
+    }
     const roomy = lacking.filter((machine) => !cramped.includes(machine));
     if (roomy.length > 0) await say(`Restoring the shares of ${idsOf(roomy)}.`);
     await fleet.each(roomy, (machine) => this.#restoreShare(machine));
-    if (takesLastBackup) {
-      await fleet.each(machines, (machine) => machine.run('note_last_backup', machine.dataDir));
-      await takeLastBackup(fleet, backups, backups.destination ?? this.#from);
+    if (takesLastBackup) await this.#backUp();
+    if (await hasNewerUsers()) {
+      await say(`WARNING: The users have changed since backup ${record.plan.users?.id}. Repeat those changes.`);
     }
 
     fleet.outcome = `The restore is unfinished. ${RESUME}${back ? ` ${back} returns to the former data.` : ''}`;
@@ -184,6 +208,17 @@ class ClusterRestore {
     if (back && kept.length > 0) await say(`${back} returns to it.`);
   }
 
+  async #begin(record: RestoreRecord): Promise<void> {
+    const fleet = this.#fleet;
+    await fleet.each(fleet.machines, (machine) => machine.run('begin_restore', machine.dataDir, JSON.stringify(record)));
+  }
+
+  async #backUp(): Promise<void> {
+    const fleet = this.#fleet;
+    await fleet.each(fleet.machines, (machine) => machine.run('note_last_backup', machine.dataDir));
+    await takeLastBackup(fleet, this.#backups, this.#backups.destination ?? this.#from);
+  }
+
   /** Only the archive is installed before the confirmation, and only where no node runs. */
   async #checkMachines(): Promise<void> {
     const fleet = this.#fleet;
@@ -191,7 +226,6 @@ class ClusterRestore {
     await surveyMachines(fleet);
     if (machines.some(({ state }) => state.target)) fleet.outcome = 'The interrupted run is still unfinished.';
     const upgrading = machinesToUpgrade(fleet, { restarts: false, downgrades: false });
-    await fleet.each(machines, (machine) => machine.run('assert_mounted', this.#from));
     await fleet.check(machines, upgrading, ['--restoring']);
     const versions = machines.map((each) => (upgrading.includes(each) ? archive!.version : each.state.version));
     if (new Set(versions).size > 1) {
@@ -215,12 +249,15 @@ class ClusterRestore {
   }
 
   #findResumed({ backups }: Listing): RestoreRecord | undefined {
-    const { at, isCopy = false } = this.#request;
+    const { at, usersAt, isCopy = false } = this.#request;
     const states = new Map(this.#fleet.machines.map(({ id, state }) => [id, state]));
     const rerun = { states, from: this.#from, at, latest: backups.at(-1)?.id, nowMs: Date.now() };
     const all = [...states.values()];
     const found = recordsOf(all).find(
-      (record) => (record.replacesClusterId === null) === isCopy && resumes(record, rerun),
+      (record) =>
+        (record.replacesClusterId === null) === isCopy &&
+        (usersAt === undefined || usersAt === record.usersAt) &&
+        resumes(record, rerun),
     );
     const lost = this.#fleet.machines.filter(({ state }) => found && hasLostShare(found, state, all));
     if (found !== undefined && lost.length > 0) {
@@ -256,10 +293,10 @@ class ClusterRestore {
     return missed.length === 0 ? held : newestCluster(held ?? missed[0]!, ...missed);
   }
 
-  async #plan(replaced: string | undefined): Promise<Planned> {
+  async #plan(replaced: string | undefined, at: string | undefined): Promise<Planned> {
     const fleet = this.#fleet;
     const backups = this.#backups;
-    const { at } = this.#request;
+    const { usersAt } = this.#request;
     const { machines } = fleet;
     const members = await fleet.each(machines, async (machine) => {
       const { zone, workers, hasAutoWorkers } = machine.folder.config;
@@ -275,6 +312,7 @@ class ClusterRestore {
       this.#request.isCopy ? '--copy' : '--replace',
       `--members=${members.join()}`,
       ...(at === undefined ? [] : [`--at=${at}`]),
+      ...(usersAt === undefined ? [] : [`--users-at=${usersAt}`]),
       ...(replaced === undefined ? [] : [`--replace-cluster=${replaced}`]),
       ...(groups === undefined ? [] : [`--replication-groups=${groups}`]),
     ];
@@ -306,7 +344,7 @@ class ClusterRestore {
         ? undefined
         : `The number of Raft groups changes from ${result.backupGroups} to ${result.groups}. ` +
           `\`replication-groups: ${result.backupGroups}\` in each norikv.yaml would keep it.`;
-    return { record: newRecord({ ...result, from: this.#from, requestedAt: at ?? null }), undone, regrouping };
+    return { record: newRecord({ ...result, from: this.#from, requestedAt: at ?? null, usersAt }), undone, regrouping };
   }
 
   /** Returns the machines that lack room for their share beside their data. */
@@ -349,8 +387,9 @@ class ClusterRestore {
   async #takeFirstBackup(clusterId: string, back: string | undefined): Promise<void> {
     const { job } = this.#backups;
     if (this.#request.isCopy) {
-      await say("Only this directory's root token works. Create the copy's users with `norikv user add`.");
-      if (job) await say('WARNING: Its backups fail until they have a new backup.token and an empty destination.');
+      if (this.#request.usersAt === undefined)
+        await say("Only this directory's root token works. Create the copy's users with `norikv user add`.");
+      if (job) await say('WARNING: Its backups fail until they have a new backup.token and a new destination.');
       return;
     }
     if (job === undefined) return say('WARNING: This directory has no nightly backups. Back the new cluster up now.');

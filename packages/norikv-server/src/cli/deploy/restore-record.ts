@@ -13,6 +13,10 @@ export interface RestoreRecord {
   readonly from: string;
   /** `--at` as it was given. Null for the latest backup. */
   readonly requestedAt: string | null;
+  /** `--users-at`, if it was given. */
+  readonly usersAt?: string | undefined;
+  /** Present if the restore has taken a backup for the newest users before it wrote this record. */
+  readonly hasOwnBackup?: true;
   readonly backup: string;
   readonly time: string;
   /** Names the backup in every destination of a succession. */
@@ -20,12 +24,16 @@ export interface RestoreRecord {
   /** Null for a copy. */
   readonly replacesClusterId: string | null;
   readonly clusterId: string;
-  readonly plan: { readonly createdAtMs: number; readonly members: readonly { readonly id: string }[] };
+  readonly plan: {
+    readonly createdAtMs: number;
+    readonly members: readonly { readonly id: string }[];
+    readonly users?: { readonly id: string; readonly revision: number };
+  };
 }
 
 export const newRecord = (fields: Omit<RestoreRecord, 'format'>): RestoreRecord => {
-  const { from, requestedAt, backup, time, at, replacesClusterId, clusterId, plan } = fields;
-  return { format: FORMAT, from, requestedAt, backup, time, at, replacesClusterId, clusterId, plan };
+  const { from, requestedAt, usersAt, backup, time, at, replacesClusterId, clusterId, plan } = fields;
+  return { format: FORMAT, from, requestedAt, usersAt, backup, time, at, replacesClusterId, clusterId, plan };
 };
 
 /** The newest first. A damaged one counts as absent, because a new restore can do without it. */
@@ -80,7 +88,8 @@ export const resumes = (record: RestoreRecord, { states: byId, from, at, latest,
   const isFresh = nowMs - plan.createdAtMs < RESUME_WITHIN_MS;
   if (!isPlanned || from !== record.from || (at !== undefined && !isNamed)) return false;
   if (!hasSwitched(record, states)) {
-    const isLatest = requestedAt === null && (latest === record.backup || states.some(({ lastBackup }) => lastBackup));
+    const hasOwnBackup = record.hasOwnBackup === true || states.some(({ lastBackup }) => lastBackup);
+    const isLatest = requestedAt === null && (latest === record.backup || hasOwnBackup);
     return isFresh && byId.size === plan.members.length && (isNamed || isLatest);
   }
   const hasAllShares = states.every(({ cluster, staged }) => cluster === clusterId || staged === clusterId);

@@ -80,10 +80,7 @@ export const takeLastBackup = async (fleet: Fleet, backups: Backups, destination
   await say('Taking a last backup of the cluster that serves.');
   const { main } = backups;
   const advice = 'If that cluster has lost a quorum, consider `norikv recover`. --no-last-backup skips this step.';
-  const step = async (): Promise<string> => {
-    await main.run('assert_mounted', destination);
-    return main.run('with_backups', 'backup', destination);
-  };
+  const step = (): Promise<string> => main.run('with_backups', 'backup', destination);
   await say(`${main.id}: ${await fleet.one(main, step, advice)}`);
 };
 

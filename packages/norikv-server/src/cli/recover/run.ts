@@ -54,7 +54,7 @@ export const runRecover = async (session: SessionOptions, request: RecoverReques
   await withBackupSource(session, async (source) => {
     const layout = await source.layout();
     const { clusterId } = layout;
-    const target = await (await Destination.read(store)).targetFor(clusterId, 'recover');
+    const target = await (await Destination.open(store)).targetFor(clusterId, 'recover');
     // Any other key than the latest backup's is refused below.
     await checkKeysToWrite(keys, target.previous, source, layout, { mayReplaceKey: true });
     const latest = await readLatest(target.store, clusterId, keys);

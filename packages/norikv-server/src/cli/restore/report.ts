@@ -20,7 +20,7 @@ interface Restored {
   readonly dataDir: string;
   readonly nodeId: string;
   readonly clusterId: string;
-  /** Null without `--replace`. */
+  /** Null for a copy. */
   readonly replacesClusterId: string | null;
   readonly members: readonly string[];
   readonly groups: number;
@@ -29,6 +29,8 @@ interface Restored {
   readonly backupGroups: number;
   readonly bytes: number;
   readonly users: number;
+  /** The backup that the users are from. Null for a copy without users. */
+  readonly usersBackup: string | null;
   readonly startCommand: string;
   /** Only for a recovery that has any. */
   readonly doubtfulTransactions?: readonly Doubt[];
@@ -169,7 +171,7 @@ const describe = ({ restored, ownerNote, isDefaultId }: Outcome): string => {
     replacesClusterId === null
       ? "It is separate from the backup's cluster, whose running clients refuse it until they are restarted."
       : `It replaces cluster ${replacesClusterId}. Stop all nodes of that cluster first.`,
-    users === 0 ? undefined : 'Tokens, grants and users that were removed after the backup are valid again.',
+    users === 0 ? undefined : `The users are those of backup ${restored.usersBackup}. Repeat any later revocation.`,
     restored.doubtfulTransactions && describeDoubts(restored.doubtfulTransactions),
     replacesClusterId === null
       ? "Backups of the new cluster need a new destination: this one stays with the backup's cluster."

@@ -20,6 +20,7 @@ import {
   planRefusal,
   type RestorePlan,
   replacedBy,
+  usersOf,
 } from '../../backup/restore/plan.js';
 import { clusterIdOf, decodePlan, encodePlan } from '../../backup/restore/plan-file.js';
 import { assessReplacement, checkConfirmed, type Replacement } from '../../backup/restore/replacement.js';
@@ -52,6 +53,7 @@ import {
   writeOutcome,
   writePlanCheck,
 } from './report.js';
+import { chooseUsers, plannedUsers } from './users.js';
 
 /** Several times the largest plan. */
 const PLAN_BYTES_MAX = 4 * 1024 * 1024;
@@ -60,6 +62,7 @@ export interface RestoreFlags extends BackupKeyFlags, Readonly<Record<string, un
   readonly members?: string;
   readonly plan?: string;
   readonly at?: string;
+  readonly usersAt?: string;
   readonly dataEncryptionKeyFile?: string;
   readonly dataEncryptionKeyCommand?: string;
   readonly dataEncryptionKeyOnce?: true;
@@ -86,6 +89,7 @@ export const runRestore = async (destination: string, flags: RestoreFlags, outpu
   const settings = { ...flags, encryptionKeyFile: undefined, encryptionKeyCommand: undefined, insecure: true };
   const replacedClusterId =
     flags.replaceCluster === undefined ? undefined : parseClusterId('--replace-cluster', flags.replaceCluster);
+  parseAt(flags.usersAt, '--users-at');
   const request = { destination, flags, output, replacedClusterId, loaded: await loadNodeConfig(settings) };
   if (flags.members !== undefined) return printPlan(request, flags.members);
   const outcome = await (flags.plan === undefined ? restoreAll(request) : restoreShare(request, flags.plan));
@@ -110,8 +114,9 @@ const printPlan = async (request: Request, list: string): Promise<void> => {
 const restoreAll = (request: Request): Promise<Outcome | undefined> =>
   withBackup(request.destination, request.flags, async (reader, origin) => {
     const member = { id: request.loaded.config.nodeId, zone: '', workers: 1 };
-    const { plan } = await planFor(request, reader, origin, [member]);
-    return request.flags.dryRun ? checkNode(request, { reader, plan }) : restore(request, origin, { reader, plan });
+    const { plan, usersBackup } = await planFor(request, reader, origin, [member]);
+    const options = { reader, plan, usersBackup };
+    return request.flags.dryRun ? checkNode(request, options) : restore(request, origin, options);
   });
 
 const restoreShare = async (request: Request, path: string): Promise<Outcome | undefined> => {
@@ -128,7 +133,8 @@ const restoreShare = async (request: Request, path: string): Promise<Outcome | u
   const choice = { ...flags, at: plan.backup.id, clusterId: plan.backup.clusterId };
   return withBackup(destination, choice, async (reader, origin) => {
     const { store } = origin;
-    const options = { reader, plan, wasRestored: () => wasRestored(store, clusterId, nodeId) };
+    const usersBackup = await plannedUsers(origin, reader.backup, plan);
+    const options = { reader, plan, usersBackup, wasRestored: () => wasRestored(store, clusterId, nodeId) };
     if (flags.dryRun) return checkNode(request, options);
     const outcome = await restore(request, origin, options);
     if (plan.isCopy || (await noteRestored(store, clusterId, nodeId)) === undefined) {
@@ -165,16 +171,19 @@ const readPlan = async (path: string): Promise<RestorePlan> => {
 const planFor = async (
   { flags, loaded, replacedClusterId: named }: Request,
   reader: BackupReader,
-  { destination, backups, selected, store, keys }: BackupOrigin,
+  origin: BackupOrigin,
   members: PlannedNode[],
-): Promise<{ readonly plan: RestorePlan; readonly replacement: Replacement | undefined }> => {
+): Promise<Pick<RestoreOptions, 'plan' | 'usersBackup'> & { readonly replacement: Replacement | undefined }> => {
+  const { destination, backups, selected, store, keys } = origin;
   const { backup } = reader;
   const replaces = flags.replace === true || named !== undefined;
   const replacement = replaces ? await assessReplacement(destination, backups, selected, named) : undefined;
   if (replacement && !flags.dryRun)
     checkConfirmed(replacement, selected, { isChosen: parseAt(flags.at) !== undefined }, named);
   for (const undone of replacement?.behind ?? []) writeError(warningOf(undone));
-  if (flags.dryRun) await verifyBackup(store, backup.id, keys);
+  const hasUsers = replaces || flags.usersAt !== undefined;
+  const users = hasUsers ? await chooseUsers(origin, backup, flags.usersAt) : undefined;
+  if (flags.dryRun) await verifyBackup(store, backup.id, keys.keys);
   const replicationFactor = replicationFactorOf(members, backup.replicationFactor);
   const fallback = fallbackOf(backup, replicationFactor);
   if (fallback !== undefined) writeError(`WARNING: ${fallback}`);
@@ -189,7 +198,7 @@ const planFor = async (
     );
   }
   const request = { reader, members, ...groups, replaces, predecessors: replacement, nowMs: clock.now(), randomBytes };
-  return { plan: await makePlan({ ...request, isCopy: flags.copy }), replacement };
+  return { plan: await makePlan({ ...request, users }), usersBackup: users, replacement };
 };
 
 /**
@@ -210,14 +219,16 @@ const groupsOf = (
   return { groupCount: 1, hasDefaultGroup: true };
 };
 
-type NodeRestore = Pick<RestoreOptions, 'reader' | 'plan' | 'wasRestored'>;
+type NodeRestore = Pick<RestoreOptions, 'reader' | 'plan' | 'usersBackup' | 'wasRestored'>;
 
 /** The dry run of {@link restore}. */
-const checkNode = async (request: Request, { reader, plan, wasRestored }: NodeRestore): Promise<undefined> => {
+const checkNode = async (request: Request, options: NodeRestore): Promise<undefined> => {
+  const { reader, plan, usersBackup, wasRestored } = options;
   const { backup } = reader;
   const { dataDir, nodeId } = request.loaded.config;
   checkFeatureLevel(backup);
   checkPlannedBackup(plan, backup);
+  usersOf(plan, usersBackup ?? backup);
   const dataKeys = await loadDataKeys(request, backup);
   const fs = dataKeys ? encryptedFileSystem(nodeFileSystem, dataKeys) : nodeFileSystem;
   const share = new Share(backup, plan, workersOf(checkPlan(plan, nodeId, clock.now())));
@@ -306,6 +317,7 @@ const restore = async (
     backupGroups: backup.groupCount,
     bytes,
     users,
+    usersBackup: plan.users?.id ?? null,
     startCommand: startCommandOf(request, plan, { hasUsers: users > 0 }),
     ...(doubtfulTxns && { doubtfulTransactions: doubtfulTxns.map(doubtOf) }),
   };

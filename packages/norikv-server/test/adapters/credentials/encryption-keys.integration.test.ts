@@ -90,7 +90,7 @@ test('commands refuse an unknown or empty key variable', async () => {
     ['NORIKV_BACKUP_ENCRYPTION_KEY_FILE', ''],
     ['NORIKV_ENCRYPTION_KEY_COMMAND', ''],
   ]) {
-    const args = ['restore', `${dir}/backups`, '--data-dir', `${dir}/data`];
+    const args = ['restore', `${dir}/backups`, '--copy', '--data-dir', `${dir}/data`];
     const { code, stderr } = await norikv(args, { env: { [name]: value } });
     expect([code, stderr.includes(name), stderr.includes(KEY_A)]).toEqual([2, true, false]);
   }

@@ -210,6 +210,15 @@ describe('a plan file', async () => {
     expect(clusterIdOf(found)).toBe(`${JSON.parse(golden).sha256.slice(0, 12)}aaad${'a'.repeat(16)}`);
   });
 
+  test('of format 3 keeps its bytes, and names the backup of its users', () => {
+    const file = new URL('restore-plan-3', GOLDEN);
+    if (process.env.NORI_UPDATE_GOLDEN === 'restore-plan-3' && !existsSync(file)) writeFileSync(file, text);
+    const golden = readFileSync(file, 'utf8');
+    const found = decode(golden);
+    expect(found.users).toEqual(plan.users);
+    expect(`${JSON.stringify(encodePlan(found), undefined, 2)}\n`).toBe(golden);
+  });
+
   test('gives a cluster ID that no other plan has (rule 4)', () => {
     const others = [{ nonce: '0'.repeat(32) }, { term: 5 }, { groups: plan.groups.toReversed() }, { replaces: false }];
     const ids = [plan, ...others.map((other) => ({ ...plan, ...other }))].map(clusterIdOf);
@@ -230,7 +239,7 @@ describe('a plan file', async () => {
     [`Using the latest backup\n${text}`, 'other text around the plan'],
     ['node-id: db1', 'is not a restore plan'],
     ['{"sha256":"00"}', 'is not a restore plan'],
-    [text.replace('"restorePlan": 1', '"restorePlan": 3'), 'has plan format 3'],
+    [text.replace('"restorePlan": 3', '"restorePlan": 4'), 'has plan format 4'],
     [text.replaceAll('db3', 'db4'), 'was edited'],
     [text.replace('{', '{"note": 1,'), 'was edited'],
     [JSON.stringify(encodePlan({ ...plan, groups: [['db1', 'db1~1', 'db2']] })), 'on different members'],

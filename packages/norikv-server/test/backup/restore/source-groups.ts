@@ -167,6 +167,7 @@ export const planOf = (reader: BackupReader, more?: Partial<PlanRequest>): Promi
     members: nodesOf('n1'),
     groupCount: reader.backup.groupCount,
     replaces: false,
+    users: reader.backup,
     nowMs: Date.now(),
     randomBytes,
     ...more,

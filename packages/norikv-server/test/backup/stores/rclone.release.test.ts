@@ -48,6 +48,7 @@ test.skipIf(lacksRclone)('a backup on rclone verifies, and has all its keys', { 
       return text;
     };
     const dest = `s3://${BUCKET}/norikv`;
+    await run('backup', 'init', dest);
     await run('backup', dest);
     expect(await run('verify', dest)).toContain('Whole: b1');
     const exported = await run('export', '--from', dest);

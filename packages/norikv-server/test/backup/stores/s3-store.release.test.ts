@@ -286,6 +286,7 @@ describe.skipIf(lacksSeaweedFs())('S3Store on SeaweedFS', () => {
       };
       const source = await NodeProcess.start(join(dir, 'source'), ['--ballast-mb', '0']);
       try {
+        await run('backup', 'init', dest);
         for (const value of ['first', 'second']) {
           await run('put', 'key', value, '--endpoints', source.rpc);
           await run('backup', dest, '--endpoints', source.rpc);

@@ -38,6 +38,8 @@ const worldOf = (state = { service: 'serving', cluster: OLD, files: 'NORIKV' }) 
     successors: [],
     members: IDS,
     cramped: [],
+    /** The revision of the users in the serving cluster, and in its latest backup. */
+    users: { live: 0, saved: 0 },
     failsAt: () => false,
   };
   const plans = new Map();
@@ -48,10 +50,14 @@ const worldOf = (state = { service: 'serving', cluster: OLD, files: 'NORIKV' }) 
       return { clusterId: OLD, backups: [...world.backups.map((each) => ({ id: each, clusterId: OLD })), ...later] };
     }
     if (words[0] === 'prepare-copy') return {};
-    if (words[0] === 'backup') return world.backups.push(`b${world.backups.length + 1}`);
+    if (words[0] === 'backup') {
+      world.users.saved = world.users.live;
+      return world.backups.push(`b${world.backups.length + 1}`);
+    }
     if (text.includes('--members')) {
       const backup = /--at=(\S+)/.exec(text)?.[1] ?? world.backups.at(-1);
       const plan = { number: world.plans.length, createdAtMs: Date.now(), members: IDS.map((each) => ({ id: each })) };
+      plan.users = { id: world.backups.at(-1), revision: world.users.saved };
       const clusterId = idOf(world.plans.push(backup) + 1);
       const named = /--replace-cluster=(\S+)/.exec(text)?.[1] ?? OLD;
       return {
@@ -70,6 +76,7 @@ const worldOf = (state = { service: 'serving', cluster: OLD, files: 'NORIKV' }) 
     if (text.includes('--dry-run'))
       return { fitsBeside: !(world.cramped.includes(id) && disk.files), neededBytes: 2, freeBytes: 1 };
     disk.staged = JSON.parse(disk.restore).clusterId;
+    disk.users = JSON.parse(plans.get(id)).users.revision;
     world.restored.add(share);
     return {};
   };
@@ -122,6 +129,7 @@ const worldOf = (state = { service: 'serving', cluster: OLD, files: 'NORIKV' }) 
         ready: [...disks.values()].filter(({ service }) => service === 'serving').length > 1,
         clusterId: Buffer.from(disks.get(id).cluster, 'hex'),
       }),
+      usersRevision: async () => world.users.live,
       members: async () => world.members,
       untilReady: async () => {},
       reinstate: async () => {},
@@ -149,22 +157,24 @@ test('the shares are restored, and the old cluster is backed up, before a node i
   ]);
 });
 
-test('after a failure at any step, the same command finishes with the same backup and keeps the old data', async () => {
+test.each([0, 1])('after a failure at any step, a rerun has the same backup and all %i user changes', async (live) => {
   const whole = worldOf();
+  whole.users.live = live;
   await whole.restore();
   for (let failing = 1; failing <= whole.log.length; failing++) {
     const world = worldOf();
+    world.users.live = live;
     world.failsAt = (_, number) => number === failing;
     await expect(world.restore()).rejects.toThrow('Lost.');
     await world.restore();
     expect(new Set(world.plans), whole.log[failing - 1]).toEqual(new Set(['b1']));
-    const done = { cluster: idOf(world.plans.length + 1), service: 'serving', target: '', restore: '' };
+    const done = { cluster: idOf(world.plans.length + 1), service: 'serving', target: '', restore: '', users: live };
     const replaced = expect.stringMatching(new RegExp(`^\\.replaced-\\w+-cluster-${OLD}$`));
     expect([...world.disks.values()]).toMatchObject(IDS.map(() => ({ ...done, replaced })));
   }
 });
 
-test.each(['read db3', 'install_folder check db2', 'assert_mounted db3', 'restore share db3', 'last backup db1'])(
+test.each(['read db3', 'install_folder check db2', 'restore share db3', 'last backup db1'])(
   'a failure of "%s" stops no node',
   async (failing) => {
     const world = worldOf();

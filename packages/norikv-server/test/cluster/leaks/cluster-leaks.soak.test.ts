@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { until } from 'nori-testkit';
 import { onTestFinished, test } from 'vitest';
-import { launch } from '../../cli/norikv.js';
+import { launch, newDestination } from '../../cli/norikv.js';
 import { ServerCluster, SPREAD } from '../server-cluster.js';
 import { expectNoLeak, FEW_GROUPS, keptForWrites } from './expect-no-leak.js';
 import { probeProcesses } from './memory-probe.js';
@@ -43,7 +43,7 @@ test('a continuous backup leaves no objects in its command or the nodes', { time
   const db = await cluster.client({ timeoutMs: TIMEOUT_MS });
   // With the default rate, the command lowers its priority, and other tests would starve it.
   const flags = ['--follow', '--interval-s', '1', '--max-mb-per-s', '0', '-o', 'json'];
-  const command = launch(['backup', join(cluster.dir, 'backups'), ...flags], cluster.commandEnv);
+  const command = launch(['backup', newDestination(join(cluster.dir, 'backups')), ...flags], cluster.commandEnv);
   onTestFinished(() => void command.kill('SIGKILL'));
   const lines = createInterface(command.stdout);
   const backup = () => Promise.all([db.put('k', 'v'), once(lines, 'line')]);

@@ -122,17 +122,17 @@ check_setting() {
     refuse "$2 was edited on this machine. Make the folder's $1 the same, or move $2 away."
 }
 
-# Sets dest, and the mount point that must hold it. Both are empty unless backups go to a directory.
+destination_in() (DEST='' && { [ ! -e "$1" ] || export_lines < "$1"; } && echo "$DEST")
+
+# The script runs `norikv backup init` once for each destination, and only then needs to know that its storage is there.
+# Sets the mount point that holds a new directory.
 check_destination() {
-  dest='' mount=''
-  [ -e norikv-backup.env ] || return 0
-  dest=$(DEST='' && export_lines < norikv-backup.env && echo "$DEST")
-  case $dest in /*) ;; *) dest='' && return ;; esac
+  dest=$(destination_in norikv-backup.env) mount=''
+  # Releases up to 0.8.0 kept no record, and left the creation to the first backup.
+  initialized=$(cat $last/destination 2> /dev/null || destination_in $last/norikv-backup.env)
+  case $dest in "$initialized") return ;; /*) ;; *) return ;; esac
   mount=$(MOUNT='' && export_lines < norikv-backup.env && echo "$MOUNT")
-  known=$(sed -n 's/^Environment=MOUNT=//p' $mount_unit 2> /dev/null || true)
-  case $dest/ in "$known"/*) ;; *) known='' ;; esac
   point=${mount:-$(missing_mount "$dest")}
-  point=${point:-$known}
   [ -z "$point" ] || mountpoint -q "$point" || refuse "$point is not mounted, and is to hold the backups in $dest."
   [ -z "$mount" ] || return 0
   existing=$dest
@@ -227,6 +227,11 @@ put_setting() {
   put "$1" "$last/$1" 600
 }
 
+note_destination() {
+  echo "$1" > "$scratch/destination"
+  put "$scratch/destination" $last/destination 600
+}
+
 id norikv > /dev/null 2>&1 || useradd --system --user-group --no-create-home --shell /usr/sbin/nologin norikv
 # The script of release 0.4.0 knows no history, but refuses a machine whose record differs from its node's ID.
 record=$(cat $last/node-id 2> /dev/null || echo "$id")
@@ -239,6 +244,7 @@ echo "$record" > "$scratch/node-id"
 put "$scratch/node-id" $last/node-id 600
 # First, so that an older copy cannot follow an interrupted run either.
 put history $last/history 600
+note_destination "$initialized"
 for key in data.key backup.key; do
   if [ ! -e $key ] || cmp -s $key $conf/$key; then continue; fi
   if [ -s $conf/$key ]; then add_keys $conf/$key $key; else put_secret $key $conf/$key 600; fi
@@ -252,13 +258,12 @@ done
 if [ -n "$mount" ]; then
   # Not RequiresMountsFor=, because systemd does not retry a service whose dependency has failed.
   unit=$(systemd-escape --path --suffix=mount "$mount")
-  printf '# Written by install.sh.\n[Unit]\nWants=%s\nAfter=%s\n[Service]\nEnvironment=MOUNT=%s\n' \
-    "$unit" "$unit" "$mount" > "$scratch/mount.conf"
+  printf '# Written by install.sh.\n[Unit]\nWants=%s\nAfter=%s\n' "$unit" "$unit" > "$scratch/mount.conf"
   put "$scratch/mount.conf" $mount_unit 644
-  [ ! -e $continuous ] || put "$scratch/mount.conf" $units/$continuous.d/mount.conf 644
-else
+elif [ "$dest" != "$initialized" ]; then
   rm -f $mount_unit $units/$continuous.d/mount.conf
 fi
+[ ! -e $continuous ] || [ ! -e $mount_unit ] || put $mount_unit $units/$continuous.d/mount.conf 644
 chmod go+x $conf $conf/certs
 sync $conf $conf/certs
 # As the unit's StateDirectory= would at the start.
@@ -300,6 +305,16 @@ start_continuous_backup() {
   put "$scratch/inputs" $last/backup-inputs 600
 }
 
+# Exit code 8 means that the destination exists, as on a machine that replaces a lost one.
+init_destination() (
+  use_service_variables
+  export_lines < norikv-backup.env
+  cd /
+  # An older archive has no such command, and needs none.
+  norikv backup --help | grep -q 'init <DEST>' || exit 0
+  as_user norikv norikv backup init "$dest" || [ $? = 8 ]
+)
+
 is_continuous() (CONTINUOUS='' && [ -e norikv-backup.env ] && export_lines < norikv-backup.env && [ "$CONTINUOUS" = true ])
 
 # A service that was enabled by hand has no such record, and stays.
@@ -308,9 +323,13 @@ if [ -e $last/backup-inputs ] && ! is_continuous; then
   rm $last/backup-inputs
 fi
 if [ -e norikv-backup.env ]; then
-  if [ -n "$dest" ]; then
-    [ -e "$dest" ] || install -d -o norikv -m 700 "$dest"
-    as_user norikv test -w "$dest" || fail "user norikv cannot write backups. Run: chown -R norikv: $dest"
+  if [ "$dest" != "$initialized" ]; then
+    if [ -n "$mount" ]; then
+      [ -e "$dest" ] || install -d -o norikv -m 700 "$dest"
+      as_user norikv test -w "$dest" || fail "user norikv cannot write backups. Run: chown -R norikv: $dest"
+    fi
+    problem=$(init_destination 2>&1) || fail "its backups have no destination: $problem"
+    note_destination "$dest"
   fi
   if is_continuous; then start_continuous_backup; else systemctl enable --now norikv-backup.timer; fi
 fi

@@ -4,6 +4,7 @@ metadata:
   name: norikv-backup
 data:
   # A directory on the volume below, or s3://BUCKET/PREFIX with the AWS_* variables in the Secret norikv-s3.
+  # `init.sh backups` creates it.
   DESTINATION: /backups/norikv
   KEEP_DAYS: "14"
 ---

@@ -1,5 +1,5 @@
-# What rollout.sh and restore.sh share. They act on the current context of kubectl, and on the namespace of the
-# kustomization.
+# What init.sh, rollout.sh and restore.sh share. They act on the current context of kubectl, and on the namespace of
+# the kustomization.
 # shellcheck shell=sh
 
 TOKEN_FILE=${NORIKV_TOKEN_FILE:-certs/root.token}

@@ -6,8 +6,6 @@ metadata:
 data:
   # Leave this unchanged when you scale. Further pods join the cluster of these three.
   NORIKV_INITIAL_MEMBERS: norikv-0,norikv-1,norikv-2
-  # Empty pods must not create a second cluster. The ConfigMap norikv-bootstrap overrides this during the installation.
-  NORIKV_BOOTSTRAP: never
   NORIKV_CERTS_DIR: /etc/norikv/certs
   NORIKV_INSECURE: "false"
   # Give a pod two cores and 2 GiB for each worker. The workers use ports from 7450 on, which need no Service.

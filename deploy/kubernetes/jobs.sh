@@ -1,5 +1,5 @@
-# Runs the steps of restore-job.sh as jobs. Their pods are made of those of the live StatefulSet and CronJob, so they
-# have the same image, settings, keys and placement, whatever an overlay has changed.
+# Runs the steps of restore-job.sh, and `norikv backup init`, as jobs. Their pods are made of those of the live
+# StatefulSet and CronJob, so they have the same image, settings, keys and placement, whatever an overlay has changed.
 # shellcheck shell=sh
 
 JOBS=app.kubernetes.io/name=norikv,app.kubernetes.io/component=restore
@@ -35,14 +35,16 @@ parts() {
 }
 
 # Starts the step $1 as the job $2, on the volume of the pod $3 if that is given.
-# shellcheck disable=SC2154 # restore.sh reads the parts and the members
+# shellcheck disable=SC2154 # the calling script reads the parts and the members
 start_job() {
   all_parts=$(printf '%s\n%s' "$node_parts" "$backup_parts")
   component=restore omitted=client volume=
+  command="[sh, -c, 'eval \"\$RESTORE_SCRIPT\"']" variables='{ configMapRef: { name: norikv-restore } }'
   if [ "$1" = backup ]; then all_parts=$backup_parts component=backup omitted=; fi
+  if [ "$1" = init ]; then command="[sh, -c, 'exec norikv backup init \"\$DESTINATION\"']" variables=; fi
   # Only one machine may be able to mount the backups.
   case $destination in s3://*) omitted="$omitted backups" ;; esac
-  case "$1: $members " in plan:* | backup:* | prepare:*" ${3:-} "* | switch:*" ${3:-} "*) ;; *)
+  case "$1: $members " in init:* | plan:* | replan:* | backup:* | prepare:*" ${3:-} "* | switch:*" ${3:-} "*) ;; *)
     omitted="$omitted backups"
     ;;
   esac
@@ -69,8 +71,8 @@ spec:
       volumes: [$(parts volumes) $volume],
       containers: [{ $(parts container named)
         name: $1,
-        command: [sh, -c, 'eval "\$RESTORE_SCRIPT"'],
-        envFrom: [$(parts envFrom) { configMapRef: { name: norikv-restore } }],
+        command: $command,
+        envFrom: [$(parts envFrom) $variables],
         env: [$(parts env)
           { name: TMPDIR, value: /tmp }, { name: RESTORE_STEP, value: $1 }, { name: RESTORE_POD, value: ${3:-none} }],
         volumeMounts: [$(parts volumeMounts)] }] }

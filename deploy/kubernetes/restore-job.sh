@@ -22,28 +22,40 @@ restore_share() {
   norikv restore "$DESTINATION" --plan "$TMPDIR/plan.json" --node-id "$RESTORE_POD" "$@"
 }
 
-# Verifies the backup and the keys. Prints the plan and what it replaces, as lines that begin with "result".
-plan() {
+# Runs `norikv restore --members` with further options, and writes its output to plan.json.
+write_plan() {
   members=
   case ${NORIKV_WORKERS:-} in auto) workers=:1 ;; *) workers= ;; esac
   for pod in $RESTORE_MEMBERS; do members=$members,$pod$workers; done
-  set -- --replace
+  set -- "$@" --replace
+  [ -z "$RESTORE_USERS_AT" ] || set -- "$@" --users-at "$RESTORE_USERS_AT"
   if [ -n "$RESTORE_FOUND" ]; then
     norikv backup list "$DESTINATION" --output json > "$TMPDIR/backups.json"
     # The clusters of one lineage share the second half of their IDs.
     case $RESTORE_FOUND in
-      *"$(evaluate 'json.clusterId.slice(16)' < "$TMPDIR/backups.json")") set -- --replace-cluster "$RESTORE_FOUND" ;;
+      *"$(evaluate 'json.clusterId.slice(16)' < "$TMPDIR/backups.json")") set -- "$@" --replace-cluster "$RESTORE_FOUND" ;;
       *) echo 'result unrelated yes' ;;
     esac
   fi
-  norikv restore "$DESTINATION" --dry-run --check-data-key --at "$RESTORE_AT" --members "${members#,}" "$@" \
-    --output json > "$TMPDIR/check.json"
+  norikv restore "$DESTINATION" --at "$RESTORE_AT" --members "${members#,}" "$@" > "$TMPDIR/plan.json"
+}
+
+# Verifies the backup and the keys. Prints the plan and what it replaces, as lines that begin with "result".
+plan() {
+  write_plan --dry-run --check-data-key --output json
   # A restore without backups was abandoned if the pods hold another cluster.
   evaluate "
     const found = process.env.RESTORE_FOUND;
     const behind = json.behind.filter((each) => each.backups > 0 || [each.clusterId, ''].includes(found));
     Object.entries({ ...json, behind: behind.map((each) => each.clusterId).join(' '), plan: JSON.stringify(json.plan) })
-      .map(([name, value]) => 'result ' + name + ' ' + value).join('\n')" < "$TMPDIR/check.json"
+      .map(([name, value]) => 'result ' + name + ' ' + value).join('\n')" < "$TMPDIR/plan.json"
+}
+
+# Plans the verified backup again, with the users of the last backup.
+replan() {
+  (write_plan 2> "$TMPDIR/notes") || { cat "$TMPDIR/notes" && exit 1; }
+  sed -n 's/^Planned cluster \([0-9a-f]*\) .*/result clusterId \1/p' "$TMPDIR/notes"
+  evaluate "'result plan ' + JSON.stringify(json)" < "$TMPDIR/plan.json"
 }
 
 has_room() {
@@ -106,7 +118,7 @@ switch() {
 }
 
 case $RESTORE_STEP in
-  plan | prepare | clean | switch) "$RESTORE_STEP" ;;
+  plan | replan | prepare | clean | switch) "$RESTORE_STEP" ;;
   # Without --keep-days, so that the backup to restore is not pruned.
   backup) exec norikv backup "$DESTINATION" ;;
 esac

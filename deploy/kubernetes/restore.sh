@@ -2,7 +2,7 @@
 # Replaces all data with a backup. See docs/operations/kubernetes.md.
 #
 # 1. Choose the backup, verify it with the nodes' keys, and ask for the confirmation.
-# 2. Take a last backup if the cluster serves, and stop the pods.
+# 2. Take a last backup if the cluster serves, stop the pods, and plan again with the users of that backup.
 # 3. Restore on each volume, beside the old data. Up to here, a failure starts the old cluster again.
 # 4. Switch each volume to the restored data, start the pods, and take the first backup.
 #
@@ -15,15 +15,17 @@ dir=$(dirname "$0")
 # shellcheck source=deploy/kubernetes/jobs.sh
 . "$dir/jobs.sh"
 
-USAGE="Usage: $0 [--confirm CLUSTER] [--delete-old] [--no-last-backup] latest|ID|TIME, or $0 --abandon"
+USAGE="Usage: $0 [--confirm CLUSTER] [--delete-old] [--no-last-backup] [--users-at ID|TIME] latest|ID|TIME, or $0 --abandon"
 UNCHANGED='No data was changed.'
 DAY_S=86400
 
-wanted='' confirmed='' deletes='' skips_backup='' abandons=''
+wanted='' confirmed='' deletes='' skips_backup='' abandons='' users_at=''
 while [ $# -gt 0 ]; do
   case $1 in
     --confirm) [ $# -gt 1 ] || fail "$USAGE"; confirmed=$2; shift ;;
     --confirm=*) confirmed=${1#*=} ;;
+    --users-at) [ $# -gt 1 ] || fail "$USAGE"; users_at=$2; shift ;;
+    --users-at=*) users_at=${1#*=} ;;
     --delete-old) deletes=yes ;;
     --no-last-backup) skips_backup=yes ;;
     --abandon) abandons=yes ;;
@@ -38,8 +40,8 @@ case $wanted in [Ll][Aa][Tt][Ee][Ss][Tt]) wanted=latest ;; esac
 
 if ! node_parts=$(pod_parts statefulset norikv .spec.template.spec) ||
   ! backup_parts=$(pod_parts cronjob norikv-backup .spec.jobTemplate.spec.template.spec); then
-  fail "The namespace $NAMESPACE lacks the StatefulSet or the CronJob. Apply your manifests first, without the" \
-    "ConfigMap norikv-bootstrap; the pods then wait for the restore. $UNCHANGED"
+  fail "The namespace $NAMESPACE lacks the StatefulSet or the CronJob. Apply your manifests first, but do not run" \
+    "init.sh; the pods then wait for the restore. $UNCHANGED"
 fi
 destination=$(kube get configmap norikv-backup --output 'jsonpath={.data.DESTINATION}')
 
@@ -77,7 +79,7 @@ save() {
     --from-literal "RESTORE_OLD=$old" --from-literal "RESTORE_MEMBERS=$members" \
     --from-literal "RESTORE_REPLICAS=$replicas" --from-literal "RESTORE_WAS_SUSPENDED=$was_suspended" \
     --from-literal "RESTORE_PLAN=$plan" --from-literal "RESTORE_DELETES=$deletes" \
-    --from-literal "RESTORE_ADVICE=$advice" \
+    --from-literal "RESTORE_ADVICE=$advice" --from-literal "RESTORE_USERS_AT=$users_at" \
     --from-literal "RESTORE_RUN=$id" --dry-run=client --output json | kube apply --filename - > /dev/null
   run=$id
 }
@@ -195,7 +197,9 @@ choose() {
   save
   # The pods may have become ready while the question was open.
   [ -n "$ready" ] || ready=$(ready_pods)
+  has_last_backup=
   if [ -n "$ready" ] && [ -z "$skips_backup$unrelated" ]; then
+    has_last_backup=yes
     run_job backup || fail "The last backup failed. Fix the cause, or add --no-last-backup. $UNCHANGED"
   fi
   replicas=$count
@@ -203,6 +207,11 @@ choose() {
   scale 0
   retry has_no_pods || fail "The pods have not stopped after $TIMEOUT_S s. If a machine is gone for good, use" \
     "\`kubectl delete pod --force\` on its pod. $UNCHANGED"
+  [ -n "$has_last_backup" ] && [ -z "$users_at" ] || return 0
+  run_job replan || fail "The users of the last backup cannot be restored, see above. $UNCHANGED"
+  plan=$(result plan) cluster=$(result clusterId)
+  [ -n "$plan" ] && [ -n "$cluster" ] || fail "The log of the job has no plan. $UNCHANGED"
+  save
 }
 
 # Creates the claims that are missing, as the StatefulSet would.

@@ -65,7 +65,6 @@ spec:
           envFrom:
             - configMapRef: { name: norikv-data-key, optional: true }
             - configMapRef: { name: norikv }
-            - configMapRef: { name: norikv-bootstrap, optional: true }
           env:
             - name: POD_NAME
               valueFrom:

@@ -7,7 +7,8 @@ import { runInShell, shellBlocks, untilReady } from '../support/manual-shell.js'
 const security = (text: string) => shellBlocks('docs/operations/security.md').find((block) => block.includes(text))!;
 /** The restore of the checklist's machines, which production-page.release.test.ts runs. */
 const OVER_SSH = /norikv (prepare|restore-cluster) /;
-const START = untilReady(security('norikv start').replace(/&$/m, '& echo $! > db$i.pid'));
+const FIRST_START = security('norikv start').replace(/&$/m, '& echo $! > db$i.pid');
+const START = untilReady(FIRST_START);
 const kill = (...nodes: string[]) =>
   nodes.map((node) => `kill -9 $(cat ${node}.pid); wait $(cat ${node}.pid) || true\n`).join('');
 const read = (label: string, key: string) => `echo "${label}: $(norikv --token-file shop.token get ${key})"\n`;
@@ -25,7 +26,7 @@ test.skipIf(platform() !== 'linux')('the backup page survives two disasters', { 
     return `${block}${kill('db1')}rm -r old\n${page('mkdir old')}${restore}${START}${wait}${read('recovered', 'shop:2')}`;
   });
   const user = security('norikv user add shop').split('\n')[0];
-  const setup = `${security('norikv cert init')}${START}${security('export NORIKV_ENDPOINTS')}${user}\nnorikv put shop:1 paid\n`;
+  const setup = `${security('norikv cert init')}${FIRST_START}${security('export NORIKV_ENDPOINTS')}${user}\nnorikv put shop:1 paid\n`;
   const output = await runInShell(setup + steps.join(''));
   expect(output).toContain('restored: paid');
   expect(output).toContain('recovered: after-the-backup');

@@ -23,7 +23,8 @@ const documents = ['README.md', 'packages/norikv-server/README.md', ...filesBelo
 /** Requests to a node, and the variable assignments that they use. */
 const TRIED = /^(curl|(npx )?norikv|node bin\/norikv\.js|until norikv|[A-Z]+=)/;
 /** Commands that start nodes or need a cluster, TLS, a rotated key, or the variables of `norikv lock`. */
-const LEFT_OUT = /norikv(\.js)? (start|cluster|deploy|decommission|key drop|status --safe-to-stop)\b|--cacert|<<END/;
+const LEFT_OUT =
+  /norikv(\.js)? (start|init|cluster|deploy|decommission|key drop|status --safe-to-stop)\b|--cacert|<<END/;
 
 const blocks = documents.flatMap((path) =>
   [...readText(path).matchAll(/^( *)```sh\n(.*?)^ *```/gms)].flatMap(([, , text], at) => {

@@ -4,7 +4,7 @@ import { platform } from 'node:os';
 import { IS_SOAK } from 'nori-testkit';
 import { expect, test } from 'vitest';
 import { hasReleased } from '../../scripts/releases.mjs';
-import { runInShell, shellBlocks, untilReady } from '../support/manual-shell.js';
+import { runInShell, shellBlocks } from '../support/manual-shell.js';
 import { lacking, runs } from '../support/prerequisites.js';
 import { readText, root } from '../support/workspace.js';
 import { SSH_MACHINES_CHECK, startSshMachines } from './ssh-machines.js';
@@ -49,9 +49,12 @@ test.skipIf(lacksMachines)('the checklist, a rolling restart and a restore', { t
   expect(new Set([...before, ...(await run(pids)).split('\n')]).size).toBe(6);
 
   // The cluster still serves, and the workstation has lost its directory.
-  await run(`norikv put shop:1 overwritten; cp ${ARCHIVE} stored; cd stored; ${GROW.replace(' db5.internal', '')}`);
+  await run(
+    `norikv put shop:1 overwritten; norikv user remove prometheus; cp ${ARCHIVE} stored; cd stored; ${GROW.replace(' db5.internal', '')}`,
+  );
   await run(`cd stored; ${restore(`--confirm ${clusterIdOf(started)}`)}`);
   expect(await run('norikv --endpoints db4.internal:7447 --token-file shop.token get shop:1')).toBe('paid');
+  await fails('norikv --token-file prometheus.token get shop:1', 'UNAUTHENTICATED');
   // No plaintext and no secret is left behind.
   expect(await run(`on db1 'grep -rl shop:1 /var/lib/norikv /mnt/backups || find /run -name "norikv.*"'`)).toBe('');
 });
@@ -61,11 +64,11 @@ test.skipIf(!IS_SOAK || lacksMachines)(
   { timeout: 900_000 },
   async () => {
     const { run, fails } = await startSshMachines();
-    const prepare = `norikv prepare db1.internal\n${FEW_GROUPS}cp certs/root.token backup.token`;
-    const first = clusterIdOf(await run(`${PACK}${prepare}; norikv prepare ${BACKUP_TO}${START}`));
+    const first = clusterIdOf(await run(`${PACK}norikv prepare db1.internal\n${FEW_GROUPS}${START}`));
+    await run(`cp certs/root.token backup.token; norikv prepare ${BACKUP_TO}norikv deploy`);
     await fails(
-      `on db1 'umount /mnt/backups; systemctl restart norikv-backup || journalctl; exit 1'`,
-      'is not mounted',
+      `on db1 'umount /mnt/backups'; norikv deploy; on db1 'systemctl restart norikv-backup || journalctl; exit 1'`,
+      'may be unmounted',
     );
     // The first backup is damaged, and the second is whole.
     await run(`on db1 'mount /mnt/backups'; ${BACK_UP}on db1 'truncate -s -1 /mnt/backups/norikv/objects/*'
@@ -80,7 +83,9 @@ test.skipIf(!IS_SOAK || lacksMachines)(
     expect(await run('norikv get shop:1')).toBe('paid');
 
     await run(`norikv restore-cluster --switch-to ${first} --confirm ${second} --no-last-backup`);
-    await run(`on db1 'systemctl stop norikv; find /var/lib/norikv -mindepth 1 -delete'; ${restore()}`);
+    await run(`on db1 'systemctl stop norikv; find /var/lib/norikv -mindepth 1 -delete'`);
+    await fails('norikv deploy', 'no machine has data');
+    await run(restore());
     expect(await run('norikv get shop:1')).toBe('shipped');
   },
 );
@@ -91,7 +96,7 @@ test.skipIf(!IS_SOAK || lacksMachines)(
   async () => {
     const { run, fails } = await startSshMachines();
     const first = clusterIdOf(await run(`${PACK}norikv prepare db1.internal\n${START}`));
-    const scheduled = await run(`${USERS}norikv prepare --bootstrap never --continuous ${BACKUP_TO}norikv deploy`);
+    const scheduled = await run(`${USERS}norikv prepare --continuous ${BACKUP_TO}norikv deploy`);
     expect(scheduled).not.toContain('--restart');
     const untilBackups = (count: number): string =>
       `until [ "$(on db1 'grep -c ^OK /var/log/follower')" -ge ${count} ]; do sleep 1; done\n`;
@@ -164,17 +169,9 @@ test.skipIf(platform() !== 'linux')(
   async () => {
     const section = readText(PAGE).split('## On one machine')[1];
     const spans = [...section.matchAll(/`((?:norikv|kill|--from) .*?)`/g)].map(([, line]) => line);
-    const [prepare, , neverBootstrap, backup, from, stop] = spans;
+    const [prepare, , initBackups, backup, from, stop] = spans;
     const rehearsal = REHEARSAL.replace(')', ` ${from})`);
-    const steps = [
-      prepare,
-      FEW_GROUPS,
-      untilReady(LOCAL_START),
-      START.replace(/.*/, ''),
-      USERS,
-      neverBootstrap,
-      backup,
-    ];
+    const steps = [prepare, FEW_GROUPS, LOCAL_START, START.replace(/.*/, ''), USERS, initBackups, backup];
     const missing = `${rehearsal.trim().replace('shop:1', 'shop:2')} # exit code 3`;
     const output = await runInShell([...steps, STORE, missing, '[ ! -e stored/.rehearsal ]', stop].join('\n'));
     expect(output).toMatch(/^Keys in the backup: 1\n.*The backup has no key "shop:2"/m);

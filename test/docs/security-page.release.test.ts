@@ -1,7 +1,7 @@
 // Follows docs/operations/security.md as a new operator would: its commands run in one shell, in order.
 import { platform } from 'node:os';
 import { expect, test } from 'vitest';
-import { runInShell, shellBlocks, untilReady } from '../support/manual-shell.js';
+import { runInShell, shellBlocks } from '../support/manual-shell.js';
 import { lacking, runs } from '../support/prerequisites.js';
 
 /** Copying to other machines, and the rotation, which the server's cluster tests run under load. */
@@ -14,7 +14,6 @@ const isSkipped =
 test.skipIf(isSkipped)('the commands of the security page secure three nodes', { timeout: 180_000 }, async () => {
   const script = shellBlocks('docs/operations/security.md')
     .filter((block) => !LEFT_OUT.test(block))
-    .map((block) => (block.includes('norikv start') ? untilReady(block) : block))
     .join('');
   const output = await runInShell(script);
   expect(output).toContain('PERMISSION_DENIED');

@@ -40,7 +40,15 @@ const restoresOf = async ({ repository, dir }, nodes) => {
   const plan = `${dir}.json`;
   if (nodes > 1) await runCommand(['restore', repository, '--copy', '--members', ids.join(',')], plan);
   return ids.map((id) => ({
-    args: ['restore', repository, ...(nodes > 1 ? ['--plan', plan] : ['--copy']), '--node-id', id, '--data-dir', join(dir, id)],
+    args: [
+      'restore',
+      repository,
+      ...(nodes > 1 ? ['--plan', plan] : ['--copy']),
+      '--node-id',
+      id,
+      '--data-dir',
+      join(dir, id),
+    ],
     dataDir: join(dir, id),
   }));
 };

@@ -1,6 +1,6 @@
 // What each feature does through each kind of interface. The functions check their results.
 import { equal, ok } from 'node:assert/strict';
-import { rmSync } from 'node:fs';
+import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { createInterface } from 'node:readline';
 import { json, text } from 'node:stream/consumers';
 import { base64 } from '../sdks/drivers.mjs';

@@ -87,7 +87,8 @@ const checkOperands = ([first = '', ...others]: readonly string[]): void => {
     );
   }
   const intended = word === 'verify' || word === 'restore' ? word : meant && `backup ${meant}`;
-  const advice = intended === undefined ? 'its commands are init, list and prune' : `did you mean \`norikv ${intended}\`?`;
+  const advice =
+    intended === undefined ? 'its commands are init, list and prune' : `did you mean \`norikv ${intended}\`?`;
   const asDirectory = others.length === 0 ? ` (for a directory of that name, write ./${word})` : '';
   throw usageFailure(`${shown(first)} is not a command of \`norikv backup\`${asDirectory}; ${advice}`);
 };

@@ -35,10 +35,10 @@ export const restoreCommand = (): Command =>
     .option('--replace', "take the former cluster's place: for its clients and its backups, and stop its nodes")
     .option('--replace-cluster <ID>', 'like --replace, and names that cluster; confirms going back behind its restore')
     .addOption(
-      new Option('--copy', 'make a separate cluster without users, as for staging, and record nothing in DEST').conflicts([
-        'replace',
-        'replaceCluster',
-      ]),
+      new Option(
+        '--copy',
+        'make a separate cluster without users, as for staging, and record nothing in DEST',
+      ).conflicts(['replace', 'replaceCluster']),
     )
     .option('--dry-run', 'verify the backup and check that the command would succeed, but change nothing')
     .option('--check-data-key', "with --members, also check this machine's data key, as the nodes will")

@@ -8,7 +8,7 @@ import { NoriClient } from 'norikv-client';
 import { expect, test } from 'vitest';
 import { launchNode } from '../cluster/launch.js';
 import { filesBelow, filesWith, idOf, KEY_A, KEY_B, KEY_C } from '../encryption-keys.js';
-import { launch, norikv, withDirectory, newDestination } from './norikv.js';
+import { launch, newDestination, norikv, withDirectory } from './norikv.js';
 
 const MARKER = 'Qx7-marker-Zp2';
 

@@ -13,7 +13,7 @@ import { startNode } from '../../src/node.js';
 import { silentLogger } from '../../src/ports/logger.js';
 import { startTestCluster, type TestClusterOptions } from '../../src/testing.js';
 import { BUCKET, lacksSeaweedFs, startSeaweedFs, variablesFor } from '../backup/stores/seaweedfs.js';
-import { launch, norikv, newDestination } from './norikv.js';
+import { launch, newDestination, norikv } from './norikv.js';
 
 vi.setConfig({ testTimeout: 300_000 });
 

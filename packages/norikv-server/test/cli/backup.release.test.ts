@@ -12,7 +12,7 @@ import { skipping } from '../../../../test/support/prerequisites.js';
 import { buildProgram } from '../../src/cli/program.js';
 import { NO_BALLAST, ServerCluster } from '../cluster/server-cluster.js';
 import { NodeProcess } from '../node-process.js';
-import { launch, norikv, newDestination } from './norikv.js';
+import { launch, newDestination, norikv } from './norikv.js';
 
 const KEYS = 600;
 const VALUE_BYTES = 2000;

@@ -1,7 +1,7 @@
 // The commands that turn an expiry into a TTL, on a machine whose clock is wrong.
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { startTestCluster, type TestCluster } from '../../src/testing.js';
-import { norikv, withDirectory, newDestination } from './norikv.js';
+import { newDestination, norikv, withDirectory } from './norikv.js';
 
 const HOUR_MS = 3_600_000;
 

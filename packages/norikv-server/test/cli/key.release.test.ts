@@ -5,7 +5,7 @@ import { eventually } from 'nori-testkit';
 import { expect, test } from 'vitest';
 import { launchNode } from '../cluster/launch.js';
 import { KEY_A } from '../encryption-keys.js';
-import { norikv, withDirectory, newDestination } from './norikv.js';
+import { newDestination, norikv, withDirectory } from './norikv.js';
 
 const succeeds = async (...args: string[]) => {
   const { code, text, stderr } = await norikv([...args, '-o', 'json']);

@@ -75,9 +75,14 @@ test('a repeated run keeps secrets and edits, and a refusal changes nothing', { 
     writeFileSync(path('backup.token'), generateToken().text);
     await run('key', 'add', 'data.key');
     expect((await norikv(['prepare', 'c=127.0.0.3'], { cwd })).stderr).toMatch(/Not copied.*zone, memory-budget/);
-    expect(read('nodes/c/norikv.yaml')).toContain('bootstrap: never');
-    for (const dest of ['/mnt/b', 's3://b/c']) await run('prepare', '--bootstrap', 'never', '--backup-to', dest);
-    expect(read('nodes/a/norikv.yaml')).toBe(`${edited}bootstrap: never\n`);
+    // As release 0.8.0 has left an initial member and an added node.
+    const added = read('nodes/c/norikv.yaml');
+    expect(added).not.toContain('expect');
+    appendFileSync(path('nodes/a/norikv.yaml'), 'bootstrap: never\n');
+    writeFileSync(path('nodes/c/norikv.yaml'), added.replace('certs-dir', '  - 127.0.0.3:7449\nbootstrap: never\n$&'));
+    for (const dest of ['/mnt/b', 's3://b/c']) await run('prepare', '--backup-to', dest);
+    expect(['a', 'c'].map((id) => read(`nodes/${id}/norikv.yaml`))).toEqual([edited, added]);
+    expect(existsSync(path('cluster-id'))).toBe(true);
     expect(read('nodes/a/data.key')).toBe(read('data.key'));
     expect(read('nodes/2/norikv-backup.env').match(/DEST.*/g)).toEqual(['DEST=s3://b/c']);
     expect(['2', 'a'].map((id) => existsSync(path(`nodes/${id}/backup.key`)))).toEqual([true, false]);

@@ -49,7 +49,10 @@ test.each([
   withDirectory(async (dir) => {
     const [backups, data] = [join(dir, 'backups'), join(dir, 'my data')];
     await writeRepository(backups, from);
-    const { code, text, stderr } = await norikv(['restore', backups, '--copy', '--data-dir', data, '--node-id', 'db1'], { env });
+    const { code, text, stderr } = await norikv(
+      ['restore', backups, '--copy', '--data-dir', data, '--node-id', 'db1'],
+      { env },
+    );
     expect(code, stderr).toBe(0);
     const identity = JSON.parse(readFileSync(join(data, 'NORIKV'), 'utf8'));
     expect(identity).toMatchObject({ nodeId: 'db1', groups: to });

@@ -8,7 +8,7 @@ import { join } from 'node:path';
 import { NoriClient, type ScanEntry } from 'norikv-client';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { ENTRY, NodeProcess } from '../node-process.js';
-import { norikv, type RunOptions, newDestination } from './norikv.js';
+import { newDestination, norikv, type RunOptions } from './norikv.js';
 
 const HOUR_MS = 3_600_000;
 const ENTRY_KEY = Buffer.from('odd:\xff', 'latin1');

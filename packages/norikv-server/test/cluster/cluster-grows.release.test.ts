@@ -8,7 +8,7 @@ import { IS_LONG, IS_SOAK, Rng, seedFromEnv, sleep } from 'nori-testkit';
 import { NoriClient } from 'norikv-client';
 import { beforeEach, expect, onTestFinished, test } from 'vitest';
 import { skipping } from '../../../../test/support/prerequisites.js';
-import { type Finished, launch, norikv, newDestination } from '../cli/norikv.js';
+import { type Finished, launch, newDestination, norikv } from '../cli/norikv.js';
 import { NodeProcess } from '../node-process.js';
 import { Load } from './load.js';
 import { killed, responsesLost, runNemesis } from './nemesis.js';

@@ -6,7 +6,7 @@ import { sleep } from 'nori-testkit';
 import { NoriClient } from 'norikv-client';
 import { expect, onTestFinished, test } from 'vitest';
 import { directoryWith } from '../adapters/support/certs-dir.js';
-import { norikv, newDestination } from '../cli/norikv.js';
+import { newDestination, norikv } from '../cli/norikv.js';
 import { filesBelow, filesWith, idOf, KEY_A, KEY_B, KEY_C } from '../encryption-keys.js';
 import { launchNode } from './launch.js';
 import { NO_BALLAST, ServerCluster } from './server-cluster.js';

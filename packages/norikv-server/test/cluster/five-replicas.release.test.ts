@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { launch, norikv, newDestination } from '../cli/norikv.js';
+import { launch, newDestination, norikv } from '../cli/norikv.js';
 import { NO_BALLAST, ServerCluster } from './server-cluster.js';
 
 const KEYS = Array.from({ length: 200 }, (_, i) => `key${i}`);

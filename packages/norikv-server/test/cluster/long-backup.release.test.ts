@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { freePorts } from 'nori-testkit';
 import { NoriClient } from 'norikv-client';
 import { expect, onTestFinished, test } from 'vitest';
-import { launch, norikv, newDestination } from '../cli/norikv.js';
+import { launch, newDestination, norikv } from '../cli/norikv.js';
 import { NodeProcess } from '../node-process.js';
 import { temporaryDir } from './launch.js';
 

@@ -2,7 +2,7 @@
 import { join } from 'node:path';
 import { NoriClient } from 'norikv-client';
 import { expect, onTestFinished, test } from 'vitest';
-import { norikv, withDirectory, newDestination } from '../cli/norikv.js';
+import { newDestination, norikv, withDirectory } from '../cli/norikv.js';
 import { launchNode } from './launch.js';
 
 const KEYS = Array.from({ length: 200 }, (_, i) => `key:${String(i).padStart(3, '0')}`);

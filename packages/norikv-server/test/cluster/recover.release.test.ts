@@ -21,7 +21,7 @@ import { type RunningNode, startNode } from '../../src/node.js';
 import type { BackupSource } from '../../src/ports/backup.js';
 import { directoryWith, nodeFiles, ROOT_TOKEN, recordedLog } from '../adapters/support/certs-dir.js';
 import { RecordingStore } from '../backup/repository/archive.js';
-import { norikv, newDestination } from '../cli/norikv.js';
+import { newDestination, norikv } from '../cli/norikv.js';
 import { idOf, KEY_A, KEY_B } from '../encryption-keys.js';
 import { withInit } from './init-request.js';
 

@@ -2,7 +2,7 @@
 import { chmodSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { expect, onTestFinished, test } from 'vitest';
 import { directoryWith, writeFiles } from '../adapters/support/certs-dir.js';
-import { norikv, newDestination } from '../cli/norikv.js';
+import { newDestination, norikv } from '../cli/norikv.js';
 import { KEY_A, KEY_B, KEY_C } from '../encryption-keys.js';
 import { NO_BALLAST, ServerCluster } from './server-cluster.js';
 
@@ -86,7 +86,9 @@ test('nodes with workers report a lost key, and are rescued one by one', { timeo
   for (const probe of ['/livez', '/readyz', '/health']) expect((await one.fetch(2, probe)).status).toBe(200);
   expect(await stop(1)).toMatchObject({ code: 1, stderr: expect.stringContaining('needs the encryption key') });
 
-  expect(await run('backup', newDestination(`${one.dir}/backups`), '--encryption-key-file', `${dir}/backup`)).toMatchObject({
+  expect(
+    await run('backup', newDestination(`${one.dir}/backups`), '--encryption-key-file', `${dir}/backup`),
+  ).toMatchObject({
     code: 0,
   });
   for (const number of one.numbers) {

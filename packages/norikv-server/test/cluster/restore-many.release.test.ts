@@ -13,7 +13,7 @@ import { AtomicFile } from '../../src/adapters/storage/atomic-file.js';
 import { MetaGroup } from '../../src/core/meta/meta-group.js';
 import { exported, keyOfGolden, keyVariables, unpackGolden } from '../backup/repository/golden-repository.js';
 import { BUCKET, lacksSeaweedFs, startSeaweedFs, variablesFor } from '../backup/stores/seaweedfs.js';
-import { norikv, newDestination } from '../cli/norikv.js';
+import { newDestination, norikv } from '../cli/norikv.js';
 import { KEY_A, KEY_B } from '../encryption-keys.js';
 import type { NodeProcess, Variables } from '../node-process.js';
 import { launchNode, temporaryDir } from './launch.js';
@@ -62,7 +62,10 @@ const newCluster = async (members: string, env: Variables = {}) => {
       mounts.push(join(dir, id));
     },
     async plan(source: string, more: readonly string[] = [], name = 'plan.json'): Promise<void> {
-      writeFileSync(join(dir, name), await succeeding(['restore', source, '--replace', '--members', members, ...more], env));
+      writeFileSync(
+        join(dir, name),
+        await succeeding(['restore', source, '--replace', '--members', members, ...more], env),
+      );
     },
     async restore(source: string, restored = ids, plan?: string, more: readonly string[] = []): Promise<void> {
       for (const id of restored) {

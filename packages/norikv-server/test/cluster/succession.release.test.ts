@@ -13,7 +13,7 @@ import { loadConfig } from '../../src/config/load.js';
 import { startNode } from '../../src/node.js';
 import { silentLogger } from '../../src/ports/logger.js';
 import { directoryWith, leafFiles, nodeFiles, ROOT_TOKEN } from '../adapters/support/certs-dir.js';
-import { launch, norikv, newDestination } from '../cli/norikv.js';
+import { launch, newDestination, norikv } from '../cli/norikv.js';
 import { KEY_A } from '../encryption-keys.js';
 import { withInit } from './init-request.js';
 

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { sleep } from 'nori-testkit';
 import { NoriClient as WebClient } from 'norikv-client/web';
 import { expect, onTestFinished, test } from 'vitest';
-import { norikv, newDestination } from '../cli/norikv.js';
+import { newDestination, norikv } from '../cli/norikv.js';
 import { NO_BALLAST, ServerCluster } from './server-cluster.js';
 
 const timeoutMs = 60_000;

@@ -5,7 +5,7 @@ import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { NoriClient } from 'norikv-client';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { norikv, newDestination } from '../cli/norikv.js';
+import { newDestination, norikv } from '../cli/norikv.js';
 import { NO_BALLAST, ServerCluster } from './server-cluster.js';
 
 const GROUPS = 12;

@@ -210,7 +210,7 @@ test.skipIf(platform() !== 'linux')('the commands of the page operate a cluster'
   const identity = readFileSync(join(cluster.volumeOf('data-norikv-0'), 'NORIKV'), 'utf8');
   expect(identity).toContain('encryptionKeyIds');
   const { environment } = cluster.pods.get('norikv-0')!;
-  expect(environment.NORIKV_BOOTSTRAP).toBe('never');
+  expect(await shell('sh deploy/kubernetes/init.sh cluster', 1)).toContain('ALREADY_EXISTS');
   const variables = Object.keys(environment).filter((name) => name.startsWith('NORIKV_'));
   expect([...SETTINGS.map(environmentOf), 'NORIKV_ENDPOINTS']).toEqual(expect.arrayContaining(variables));
 

@@ -4,13 +4,11 @@ import { existsSync } from 'node:fs';
 import { rm, writeFile } from 'node:fs/promises';
 import { CommandFailure } from '../failure.js';
 import { initCluster } from '../init.js';
-import { TOKEN } from '../prepare/folder.js';
+import { CLUSTER_FILE, TOKEN } from '../prepare/folder.js';
 import type { Fleet } from './fleet.js';
 
 /** Exists from the first installation until the cluster serves, so that an interrupted run resumes. */
 const PENDING_FILE = '.init-pending';
-/** The cluster that last served on the directory's machines. */
-const CLUSTER_FILE = 'cluster-id';
 const WAIT_MS = { min: 10_000, max: 3_600_000 };
 
 /** Whether the cluster is still to be created. Only a cluster that has run can have issued the backups' token. */

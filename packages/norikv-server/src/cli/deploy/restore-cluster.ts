@@ -143,7 +143,8 @@ class ClusterRestore {
         `(${age} ago) from ${this.#from}, as cluster ${clusterId} on ${idsOf(machines)}.`,
       isOvertaken && `There are later backups, up to ${latest}. --at selects one of them instead.`,
       pending.length > 0 && `${describeReplaced(old, record, isOwn)} Writes since the backup will be missing.`,
-      request.isCopy && `It is a copy${record.usersAt === undefined ? ' without users' : ''}, which cluster ${listing.clusterId} does not learn of.`,
+      request.isCopy &&
+        `It is a copy${record.usersAt === undefined ? ' without users' : ''}, which cluster ${listing.clusterId} does not learn of.`,
       mayMeanCopy &&
         `WARNING: It becomes the successor of cluster ${record.replacesClusterId}, with its users, for its clients and ` +
           'in its backups. For a staging cluster, use --copy instead.',
@@ -210,7 +211,9 @@ class ClusterRestore {
 
   async #begin(record: RestoreRecord): Promise<void> {
     const fleet = this.#fleet;
-    await fleet.each(fleet.machines, (machine) => machine.run('begin_restore', machine.dataDir, JSON.stringify(record)));
+    await fleet.each(fleet.machines, (machine) =>
+      machine.run('begin_restore', machine.dataDir, JSON.stringify(record)),
+    );
   }
 
   async #backUp(): Promise<void> {

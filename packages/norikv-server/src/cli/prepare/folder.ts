@@ -10,6 +10,8 @@ export const CERTS = 'certs';
 export const TOKEN = 'backup.token';
 export const CONFIG = 'norikv.yaml';
 export const BACKUP_ENV = 'norikv-backup.env';
+/** Has the ID of the cluster that last served on the directory's machines. Empty if that is unknown. */
+export const CLUSTER_FILE = 'cluster-id';
 /** Where a machine keeps its secrets. */
 export const INSTALLED = '/etc/norikv';
 

@@ -9,7 +9,7 @@
 // In a node's folder, norikv.yaml, norikv-backup.env, drop-ins and edited units belong to the operator. Everything else
 // there is a copy, which each run renews.
 import { existsSync } from 'node:fs';
-import { readdir, rm } from 'node:fs/promises';
+import { appendFile, readdir, rm } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import { stringify } from 'yaml';
 import { loadEncryptionKeys } from '../../adapters/credentials/encryption-keys.js';
@@ -26,6 +26,7 @@ import {
   BACKUP_ENV,
   backupVariablesOf,
   CERTS,
+  CLUSTER_FILE,
   CONFIG,
   endpointOf,
   type Folder,
@@ -139,6 +140,8 @@ const planFolders = async ({ nodes }: PrepareRequest): Promise<{ planned: Folder
     if (yaml === undefined) continue;
     const current = withoutBootstrap(yaml);
     if (current !== yaml) upgrades.push(`Removed the setting bootstrap from ${join(NODES, name, CONFIG)}.`);
+    // An initial member got this value once its cluster existed.
+    if (/^bootstrap: *never/m.test(yaml) && /^expect:/m.test(yaml)) await appendFile(CLUSTER_FILE, '', { mode: 0o600 });
     folders.push(await folderOf(name, current));
   }
   if (folders.length + nodes.length === 0) {

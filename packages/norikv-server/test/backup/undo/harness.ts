@@ -17,7 +17,7 @@ import { unfinishedPlan } from '../../../src/backup/undo/stored-plan.js';
 import { openDestination } from '../../../src/cli/backup/destination.js';
 import { UndoWork } from '../../../src/cli/history/undo-work.js';
 import { startTestCluster, type TestCluster } from '../../../src/testing.js';
-import { norikv, newDestination } from '../../cli/norikv.js';
+import { newDestination, norikv } from '../../cli/norikv.js';
 import { bytesOf, textOf } from '../restore/source-groups.js';
 
 const dir = mkdtempSync(join(tmpdir(), 'norikv-undo-'));
@@ -38,7 +38,9 @@ export const stop = async (): Promise<void> => {
 };
 
 export const backUp = async (name: string, ...options: string[]): Promise<void> =>
-  expect(await norikv(['backup', newDestination(join(dir, name)), '--endpoints', cluster.endpoints[0], ...options])).toMatchObject({
+  expect(
+    await norikv(['backup', newDestination(join(dir, name)), '--endpoints', cluster.endpoints[0], ...options]),
+  ).toMatchObject({
     code: 0,
   });
 

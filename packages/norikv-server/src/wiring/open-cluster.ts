@@ -13,7 +13,7 @@ import { Replacement } from '../core/cluster/replacement.js';
 import { MetaGroup } from '../core/meta/meta-group.js';
 import { BASE_LEVEL } from '../domain/cluster/features.js';
 import { SHARD_COUNT } from '../domain/cluster/groups.js';
-import { isMainWorker } from '../domain/cluster/hosts.js';
+import { hostOf, isMainWorker } from '../domain/cluster/hosts.js';
 import { nextStart } from '../domain/cluster/incarnation.js';
 import { StartupError } from '../domain/startup-error.js';
 import { ClusterRuntime } from './cluster.js';
@@ -33,6 +33,12 @@ export const openCluster = async (options: ClusterOptions): Promise<ClusterRunti
   if (!isBlank) meta = await openMeta(options, guard);
   const others = [...(meta?.state.nodes.values() ?? [])].filter(({ id }) => id !== config.nodeId);
   const hasPeers = config.join.length > 0 || others.length > 0 || hasUnknownPeers(dataDir, meta);
+  if (config.join.length === 0 && others.some(({ id }) => hostOf(id) !== hostOf(config.nodeId))) {
+    logger.warn(
+      {},
+      'This node has peers, but no --join. Set it, or a start on an empty volume creates another cluster',
+    );
+  }
   const isAlone = !hasPeers && options.host.link === undefined;
   const descriptor = { ...initialDescriptor(options), awaitsQuorum: meta?.state.awaitsQuorum ?? false };
   if (!isAlone) checkDescriptorSize(descriptor, config);

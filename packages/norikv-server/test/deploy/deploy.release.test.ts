@@ -194,6 +194,7 @@ describe.skipIf(platform() !== 'linux')('containers', () => {
         return runContainer(image.command, { ...env, NORIKV_TOKEN: rootToken }, at);
       });
       containers.push(...started);
+      expect(await started[0]!.exec([ENTRY, 'init']), started[0]!.log()).toMatchObject({ code: 0 });
       for (const { exec, log } of started) {
         await vi.waitFor(async () => expect((await exec(image.healthCheck)).code, log()).toBe(0), {
           timeout: TIMEOUT_MS,

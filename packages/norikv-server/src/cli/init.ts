@@ -41,7 +41,7 @@ export const initCluster = async (session: SessionOptions, waitMs: number, signa
   try {
     return toHex((await callAdmin(session, endpoint, (admin) => admin.init({ waitMs: leftMs }, options))).clusterId);
   } catch (error) {
-    if (!(error instanceof CommandFailure) || isCredentialFailure(error)) throw error;
+    if (!(error instanceof CommandFailure) || error.exitCode !== EXIT.failed) throw error;
     if (error.code === 'ALREADY_EXISTS') throw clusterExists(`${endpoint}: ${error.message}`);
     if (error.code === 'UNIMPLEMENTED') {
       const why = `${endpoint} runs a release up to 0.8.0, whose nodes create their cluster without this command.`;

@@ -154,11 +154,11 @@ const operations = {
     const { deleted, version } = await db.delete(key, options);
     return { deleted, version: toText(version) };
   },
-  async update({ key, fail, action, outside, client, ...options }, db) {
+  async update({ key, fail, action, outside, direct, ...options }, db) {
     const failure = new Error('The function failed');
     const increment = async (found) => {
       if (outside !== undefined) await actions.outside({ request: outside }, undefined, db, 1);
-      if (client !== undefined) await actions.client({ request: client }, undefined, db);
+      if (direct !== undefined) await actions.client({ request: direct }, undefined, db);
       if (fail) throw failure;
       if (action !== undefined) return action === 'keep' ? KEEP : DELETE;
       return String(found === undefined ? 1 : Number(Buffer.from(found.value).toString()) + 1);
@@ -318,14 +318,12 @@ const inSpan = async (traceparent, call) => {
 const running = new Set();
 for await (const line of createInterface({ input: process.stdin })) {
   const { id, op, client, cancelled, cancelAs, traceparent, ...request } = JSON.parse(line);
-  // In an update, `client` may be a request instead of a name.
-  const name = typeof client === 'object' ? void (request.client = client) : client;
   if (cancelled) request.signal = AbortSignal.abort();
   if (cancelAs !== undefined) {
     controllers.set(cancelAs, new AbortController());
     request.signal = controllers.get(cancelAs).signal;
   }
-  const response = inSpan(traceparent, () => operations[op](request, clients.get(name), name)).then(
+  const response = inSpan(traceparent, () => operations[op](request, clients.get(client), client)).then(
     (result) => ({ id, ...result }),
     (error) => {
       const { code, message, details, runs } = error;

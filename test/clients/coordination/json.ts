@@ -1,6 +1,6 @@
 // JSON values keep their meaning. clients/views.md has the rules and the requests.
 import { expect } from 'vitest';
-import type { CoordinationCase } from './case.js';
+import { aboutKey, type CoordinationCase } from './case.js';
 
 const WAYS = ['put', 'update', 'transact'];
 /** The names are sorted, because some encoders sort them. */
@@ -25,8 +25,8 @@ const CASES: readonly CoordinationCase[] = [
       await db.put('culprit', '{"a":1}');
       for (const via of WAYS) {
         const { error } = await db.send({ op: 'setJson', key: 'culprit', field: 'rates', to: 'nan', via });
-        const message = expect.stringMatching(/culprit.*rates\W+1\b/);
-        expect(error, via).toMatchObject({ code: 'INVALID_ARGUMENT', message });
+        const message = expect.stringMatching(/rates\W+1\b/);
+        expect(error, via).toMatchObject({ ...aboutKey(db, 'INVALID_ARGUMENT', 'culprit'), message });
       }
       expect((await db.get('culprit'))?.value).toBe('{"a":1}');
     },

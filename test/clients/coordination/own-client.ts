@@ -32,7 +32,7 @@ const CASES: readonly CoordinationCase[] = [
       for (const request of callsOf(`${db.prefix}refused`)) {
         const { error } = await db.send({ op: 'transact', steps: [put('order'), { op: 'client', request }] });
         expect(error, JSON.stringify(request)).toMatchObject({ ...REFUSAL, runs: 1 });
-        const updated = await db.send({ op: 'update', key: 'order', client: request });
+        const updated = await db.send({ op: 'update', key: 'order', direct: request });
         expect(updated.error, JSON.stringify(request)).toMatchObject(REFUSAL);
       }
       expect((await db.call({ op: 'scan', prefix: '' })).entries).toEqual([{ key: 'a', value: '1', version }]);

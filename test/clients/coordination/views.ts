@@ -3,7 +3,7 @@ import { expect } from 'vitest';
 import VECTORS from '../page-cursors.json' with { type: 'json' };
 import { eventually, range } from '../scenarios/scenario.js';
 import type { Request, Session } from '../session.js';
-import { type CoordinationCase, HOUR_MS, inHours, put as putWrite } from './case.js';
+import { aboutKey, type CoordinationCase, HOUR_MS, inHours, put as putWrite } from './case.js';
 
 const get = (key: string, more = {}) => ({ op: 'get', key, ...more });
 const put = (key: string, value: string, more = {}) => ({ op: 'put', key, value, ...more });
@@ -187,7 +187,7 @@ const CASES: readonly CoordinationCase[] = [
       const readFirst = error('INVALID_ARGUMENT', /read first/i);
       for (const [expected, ...steps] of [
         [{ code: 'CALLBACK' }, { op: 'fail' }],
-        [error('VERSION_MISMATCH', /lock/), lost],
+        [aboutKey(db, 'VERSION_MISMATCH', 'lock'), lost],
         [{ code: 'ALREADY_EXISTS' }, { op: 'check', key: 'lock', absent: true }],
         [{ code: 'VERSION_MISMATCH' }, { op: 'touch', key: 'none' }],
         [{ code: 'OUT_OF_RANGE' }, { op: 'increment', key: 'n', max: '0' }],
@@ -214,7 +214,7 @@ const CASES: readonly CoordinationCase[] = [
     },
   },
   {
-    name: 'the deadline of transact names the contended key or range',
+    name: 'the deadline of transact has the contended key or range',
     async run({ db }) {
       let timeoutMs = 200;
       for (const read of [get('busy'), { op: 'count', prefix: 'busy' }]) {
@@ -222,7 +222,7 @@ const CASES: readonly CoordinationCase[] = [
         await eventually(async () => {
           timeoutMs += 200;
           expect((await db.send({ op: 'transact', steps, timeoutMs })).error).toMatchObject(
-            error('DEADLINE_EXCEEDED', /busy/),
+            aboutKey(db, 'DEADLINE_EXCEEDED', 'busy'),
           );
         });
       }
@@ -297,7 +297,7 @@ const CASES: readonly CoordinationCase[] = [
     },
   },
   {
-    name: 'JSON values round-trip, and an invalid one names its key',
+    name: 'JSON values round-trip, and the error of an invalid one has its key',
     async run({ db }) {
       const json = { name: 'Zoë', seats: [4, 5], paid: true };
       await db.call({ op: 'putJson', key: 'a', json, ttlMs: HOUR_MS });
@@ -307,7 +307,7 @@ const CASES: readonly CoordinationCase[] = [
       for (const value of ['', '{', '"\xff"']) {
         await db.put('culprit', value);
         expect((await db.send({ op: 'getJson', key: 'culprit' })).error).toMatchObject(
-          error('INVALID_ARGUMENT', /culprit/),
+          aboutKey(db, 'INVALID_ARGUMENT', 'culprit'),
         );
       }
     },

@@ -102,7 +102,7 @@ export const INSTANTS: readonly Scenario[] = [
     },
   },
   {
-    name: 'a scan that loses its snapshot names its last key, and starts again only if it has delivered nothing',
+    name: 'a scan that loses its snapshot has its last key, and starts again only if it has delivered nothing',
     async run(fixture) {
       const { cluster, db, queries } = await paged(fixture);
       loseAt(cluster, 1);
@@ -112,7 +112,7 @@ export const INSTANTS: readonly Scenario[] = [
       expect((await db.send({ op: 'scan', prefix: 'k' })).error).toMatchObject({
         code: 'COMPACTED',
         lastKey: btoa('kd'),
-        message: expect.stringMatching(/after key .kd.*(snapshot.{1,2}false|NoSnapshot)/i),
+        message: expect.stringMatching(/^(?!.*\bkd\b).*(snapshot.{1,2}false|NoSnapshot)/is),
       });
       expect(queries.filter(({ openSnapshot }) => openSnapshot)).toHaveLength(1);
       await eventually(() => expect(closes(cluster)).toBe(3));

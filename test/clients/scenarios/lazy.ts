@@ -13,7 +13,7 @@ export const LAZY: readonly Scenario[] = [
       for (const request of [put('early'), { op: 'get', key: 'early' }, { op: 'increment', key: 'early' }]) {
         const response = await db.send({ ...request, timeoutMs: 300 });
         expectCode(response, 'UNAVAILABLE', 'DEADLINE_EXCEEDED');
-        expect(response.error!.message).toContain('early');
+        expect(response.error).toMatchObject({ key: btoa('early'), logged: expect.not.stringContaining('early') });
       }
       const waiting = fixture.everyOperation().map((request) => db.send(request));
       link.heal();

@@ -1,5 +1,6 @@
 // Hashes the keys of a request. A cryptographic hash would cost more than applying the request. This one evaluates a
 // polynomial at two secret points instead, so a client cannot choose keys that collide.
+import { withPresenceChecks } from '../../domain/kv/keep-ttl.js';
 import type { WriteOperation } from '../../domain/kv/operation.js';
 import type { Txn } from '../../domain/kv/txn.js';
 
@@ -35,8 +36,10 @@ const evaluate = ({ operations, txn }: KeyedRequest, point: number): number => {
   let hash = append(1, point, writes.length);
   for (const { key } of writes) hash = appendKey(hash, point, key);
   if (txn === undefined) return hash;
-  hash = append(hash, point, txn.checks.length);
-  for (const { key } of txn.checks) hash = appendKey(hash, point, key);
+  // A request and its logged form must have the same hash.
+  const { checks } = withPresenceChecks(txn);
+  hash = append(hash, point, checks.length);
+  for (const { key } of checks) hash = appendKey(hash, point, key);
   hash = append(hash, point, txn.reads.length);
   for (const key of txn.reads) hash = appendKey(hash, point, key);
   return hash;

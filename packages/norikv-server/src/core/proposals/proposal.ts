@@ -155,7 +155,7 @@ export const txnProposal = (
   const { identity, deadlineMs, trace } = request;
   const txn = withPresenceChecks(request.txn);
   const onOutcome = (outcome: Outcome): void => {
-    const result = resultOfOutcome(txn, outcome);
+    const result = resultOfOutcome(request.txn, outcome);
     if (result instanceof NodeError) fail(result);
     else resolve(result);
   };

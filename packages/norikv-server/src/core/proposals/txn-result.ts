@@ -1,6 +1,7 @@
 // The result that the caller of a transaction receives.
 import { LIMITS } from 'norikv-protocol';
 import type { Outcome } from '../../domain/dedup/outcome.js';
+import { writesToCheck } from '../../domain/kv/keep-ttl.js';
 import { isTxnError, type Txn, type TxnError, type TxnResult, type TxnVerdict } from '../../domain/kv/txn.js';
 import { NodeError } from '../../domain/node-error.js';
 
@@ -17,9 +18,10 @@ export const sequenceReused = (): NodeError =>
   );
 
 /** Whether the verdict can be that of this transaction. Callers index the request with the positions of the result. */
-const fits = (verdict: TxnVerdict, { checks, reads, writes, unchanged = [] }: Txn): boolean => {
+const fits = (verdict: TxnVerdict, txn: Txn): boolean => {
+  const { checks, reads, writes, unchanged = [] } = txn;
   if (verdict.ok) return verdict.reads.length === reads.length && verdict.writes.length === writes.length;
-  if (verdict.reason === 'check') return verdict.index < checks.length + unchanged.length;
+  if (verdict.reason === 'check') return verdict.index < checks.length + writesToCheck(txn).length + unchanged.length;
   return verdict.index < (verdict.reason === 'reads_too_large' ? reads : writes).length;
 };
 
@@ -48,9 +50,14 @@ const ERRORS: Readonly<Record<TxnError['reason'], (index: number, txn: Txn) => N
     ),
 };
 
-/** What the caller receives for a verdict. A changed range is stored as a failed check after the transaction's own. */
+/**
+ * What the caller receives for a verdict. The transaction's own checks are followed by those of its puts that keep a TTL.
+ * A changed range is stored as a failed check after all of them.
+ */
 export const resultOfVerdict = (txn: Txn, verdict: TxnVerdict): TxnResult | NodeError => {
   if (isTxnError(verdict)) return ERRORS[verdict.reason](verdict.index, txn);
   if (verdict.ok || verdict.reason !== 'check' || verdict.index < txn.checks.length) return verdict;
-  return { ...verdict, reason: 'changed', index: verdict.index - txn.checks.length };
+  const [at, puts] = [verdict.index - txn.checks.length, writesToCheck(txn)];
+  if (at < puts.length) return { ...verdict, reason: 'absent', index: puts[at]! };
+  return { ...verdict, reason: 'changed', index: at - puts.length };
 };

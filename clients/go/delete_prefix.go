@@ -24,6 +24,9 @@ func AllowEmptyPrefix() DeletePrefixOption { return DeletePrefixOption{allowsEmp
 // The count is also valid with an error. With [ErrOutcomeUnknown] it is a lower bound. Call DeletePrefix again to
 // delete the remaining keys.
 func (c *Client) DeletePrefix(ctx context.Context, prefix string, options ...DeletePrefixOption) (int64, error) {
+	if err := c.checkCaller(ctx); err != nil {
+		return 0, err
+	}
 	if prefix == "" && !slices.Contains(options, AllowEmptyPrefix()) {
 		return 0, invalid("The prefix is empty; to delete all keys, pass norikv.AllowEmptyPrefix()")
 	}
@@ -34,6 +37,9 @@ func (c *Client) DeletePrefix(ctx context.Context, prefix string, options ...Del
 // bound, so that one that is empty by mistake does not delete the whole prefix. It takes no Limit or Reverse. A
 // [KeyFormat.Range] without a prefix needs both bounds.
 func (c *Client) DeleteRange(ctx context.Context, keys Range) (int64, error) {
+	if err := c.checkCaller(ctx); err != nil {
+		return 0, err
+	}
 	if keys.Start+keys.After+keys.End == "" || keys.Limit != 0 || keys.Reverse {
 		return 0, invalid("DeleteRange needs a bound, and takes no Limit or Reverse. For a whole prefix, use DeletePrefix")
 	}
@@ -45,9 +51,6 @@ func (c *Client) DeleteRange(ctx context.Context, keys Range) (int64, error) {
 }
 
 func (c *Client) deleteKeys(ctx context.Context, method string, keys Range) (int64, error) {
-	if err := c.checkCaller(ctx); err != nil {
-		return 0, err
-	}
 	s, err := newScan(keys, nil)
 	if err != nil {
 		return 0, err

@@ -21,14 +21,10 @@ func TestEveryCallOfItsOwnClientFailsInAFunctionAndSendsNothing(t *testing.T) {
 		db, ctx := w.connect(), w.Context()
 		callAll := func() {
 			for method := range reflect.TypeOf(db).Methods() {
-				at, argument := -1, reflect.Value{}
-				switch method.Name {
-				case "Close":
+				if method.Name == "Close" {
 					continue
-				case "DeleteRange":
-					at, argument = 1, reflect.ValueOf(Range{Start: "a", End: "b"})
 				}
-				if err := callWith(ctx, reflect.ValueOf(db).Method(method.Index), at, argument); err != errOwnCall {
+				if err := callWith(ctx, reflect.ValueOf(db).Method(method.Index), -1, reflect.Value{}); err != errOwnCall {
 					w.Errorf("%s: %v", method.Name, err)
 				}
 			}

@@ -38,6 +38,8 @@ final class ViewSteps {
       if (request.has("versionsOf")) response.add("versions", versions(committed));
       response.addProperty("runs", runs);
     } catch (RuntimeException e) {
+      // The error of a nested request goes to the function that has made it.
+      if (!request.has("id")) throw e;
       JsonObject error = ConformanceDriver.error(e);
       error.addProperty("runs", runs);
       response.add("error", error);

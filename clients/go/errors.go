@@ -118,7 +118,8 @@ type Error struct {
 	Code Code
 	// Message is a human-readable description. It quotes no key and no value, so it is safe to log.
 	Message string
-	// Key is the key that the error concerns. It is empty if there is none, or several.
+	// Key is the key that the error concerns. It is empty if there is none, or several. After a conflict on a range,
+	// it is the prefix, or else the lower bound.
 	Key string `json:",omitzero"`
 	// Current is the key's version for ErrVersionMismatch and ErrAlreadyExists. It is zero if the key does not exist.
 	Current Version

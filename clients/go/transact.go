@@ -102,7 +102,7 @@ type transactCall struct {
 	*reruns
 	versions    *map[string]Version
 	readOptions []ReadOption
-	// conflict describes the latest conflict, and conflictKey is its key, if it has one.
+	// conflict describes the latest conflict, and conflictKey names its key or range.
 	conflict, conflictKey string
 }
 
@@ -353,7 +353,7 @@ func (tx *Tx) explain(txn *Txn, failure TxnFailure) error {
 	switch own := failure.Index - len(tx.reads.list); {
 	case failure.Reason == reasonChanged:
 		tx.contended = tx.pages[failure.Index].hint
-		return &Error{Code: ErrConflict, Key: tx.pages[failure.Index].keys.onlyKey(),
+		return &Error{Code: ErrConflict, Key: tx.contended,
 			Message: "Conflict on a range: The range or a leader has changed, or the run exceeded its limit of 10 s"}
 	case failure.Reason == ReasonBounds:
 		return txn.outOfBounds(failure, tx.runs.outcome())

@@ -12,7 +12,6 @@ import (
 
 // coveredPage is the part of a scanned range that one page has examined.
 type coveredPage struct {
-	keys    Range
 	hint    string
 	covered *norikvpb.KeyRange
 }
@@ -109,7 +108,7 @@ func (tx *Tx) read(keys []string) ([]ReadResult, error) {
 		var fetched []ReadResult
 		err = tx.fetch(missing[0], func() (err error) {
 			fetched, err = readInParts(missing, tx.send)
-			return namingConflict(err, "a key", missing...)
+			return namingConflict(err, "a key", missing[0])
 		}, func() {
 			for _, read := range fetched {
 				tx.reads.set(read.Key, read)
@@ -196,9 +195,9 @@ func (tx *Tx) runScan(ctx context.Context, s *scan, take pageFunc) error {
 		own.widenRequest()
 		err = tx.fetch(hint, func() (err error) {
 			page, err = tx.fetchPage(ctx, s, hint)
-			return namingConflict(err, "a range", s.keys.onlyKey())
+			return namingConflict(err, "a range", hint)
 		}, func() {
-			tx.pages = append(tx.pages, coveredPage{s.keys, hint, page.Covered})
+			tx.pages = append(tx.pages, coveredPage{hint, page.Covered})
 		})
 		if err == nil {
 			own.apply(page)
@@ -225,18 +224,9 @@ func (tx *Tx) fetchPage(ctx context.Context, s *scan, hint string) (*norikvpb.Sc
 }
 
 // namingConflict adds what was read to a conflict, and returns any other error unchanged.
-func namingConflict(err error, subject string, keys ...string) error {
+func namingConflict(err error, subject, key string) error {
 	if !errors.Is(err, ErrConflict) {
 		return err
 	}
-	conflict := &Error{Code: ErrConflict, Message: "Conflict on " + subject + ": " + messageOf(err)}
-	return conflict.withKeys(keys...)
-}
-
-// onlyKey returns the key of [Tx.GetWithExpiry], and is empty for other ranges.
-func (r Range) onlyKey() string {
-	if r.Start != r.End {
-		return ""
-	}
-	return r.Start
+	return &Error{Code: ErrConflict, Message: "Conflict on " + subject + ": " + messageOf(err), Key: key}
 }

@@ -60,6 +60,7 @@ type request struct {
 
 	InRuns      []int    `json:"inRuns"`
 	Outside     *request `json:"outside"`
+	Direct      *request `json:"direct"`
 	MaxAttempts *int     `json:"maxAttempts"`
 	VersionsOf  [][]byte `json:"versionsOf"`
 	Field       string   `json:"field"`
@@ -88,31 +89,18 @@ type request struct {
 	ProgressIntervalMs int      `json:"progressIntervalMs"`
 	Try                bool     `json:"try"`
 
-	Client               clientField `json:"client"`
-	Endpoints            []string    `json:"endpoints"`
-	TLS                  *bool       `json:"tls"`
-	CAFile               *string     `json:"caFile"`
-	CAPem                *string     `json:"caPem"`
-	ServerName           *string     `json:"serverName"`
-	Token                *string     `json:"token"`
-	Callback             bool        `json:"callback"`
-	Lazy                 bool        `json:"lazy"`
-	PipelineUpgrade      *bool       `json:"pipelineUpgrade"`
-	ClusterID            *string     `json:"clusterId"`
-	PendingOperationsMax *int        `json:"pendingOperationsMax"`
-}
-
-// clientField is the name of a client, or for an update the request that its function makes on the client.
-type clientField struct {
-	name    string
-	request *request
-}
-
-func (c *clientField) UnmarshalJSON(text []byte) error {
-	if text[0] == '{' {
-		return json.Unmarshal(text, &c.request)
-	}
-	return json.Unmarshal(text, &c.name)
+	Client               string   `json:"client"`
+	Endpoints            []string `json:"endpoints"`
+	TLS                  *bool    `json:"tls"`
+	CAFile               *string  `json:"caFile"`
+	CAPem                *string  `json:"caPem"`
+	ServerName           *string  `json:"serverName"`
+	Token                *string  `json:"token"`
+	Callback             bool     `json:"callback"`
+	Lazy                 bool     `json:"lazy"`
+	PipelineUpgrade      *bool    `json:"pipelineUpgrade"`
+	ClusterID            *string  `json:"clusterId"`
+	PendingOperationsMax *int     `json:"pendingOperationsMax"`
 }
 
 type response map[string]any
@@ -227,8 +215,8 @@ func (r request) increment(current norikv.Entry, found bool) ([]byte, error) {
 			return nil, err
 		}
 	}
-	if r.Client.request != nil {
-		if err := r.nested(context.Background(), *r.Client.request); err != nil {
+	if r.Direct != nil {
+		if err := r.nested(context.Background(), *r.Direct); err != nil {
 			return nil, err
 		}
 	}
@@ -299,9 +287,9 @@ func (r request) forConnect() []norikv.Option {
 		options = append(options, norikv.WithCA([]byte(*r.CAPem)))
 	}
 	if r.Callback {
-		tokens.Store(r.Client.name, *r.Token)
+		tokens.Store(r.Client, *r.Token)
 		options = append(options, norikv.WithTokenFunc(func(context.Context) (string, error) {
-			token, _ := tokens.Load(r.Client.name)
+			token, _ := tokens.Load(r.Client)
 			return token.(string), nil
 		}))
 	} else if r.Token != nil {
@@ -326,19 +314,19 @@ func (r request) forConnect() []norikv.Option {
 }
 
 func perform(ctx context.Context, r request) (response, error) {
-	named, _ := clients.Load(r.Client.name)
+	named, _ := clients.Load(r.Client)
 	db, _ := named.(*norikv.Client)
 	switch r.Op {
 	case "connect":
 		db, err := norikv.Connect(ctx, r.Endpoints, r.forConnect()...)
 		if err == nil {
-			clients.Store(r.Client.name, db)
+			clients.Store(r.Client, db)
 		}
 		return response{}, err
 	case "close":
 		return response{}, db.Close()
 	case "setToken":
-		tokens.Store(r.Client.name, *r.Token)
+		tokens.Store(r.Client, *r.Token)
 		return response{}, nil
 	case "get":
 		return got(db.Get(ctx, string(r.Key), r.read()...))

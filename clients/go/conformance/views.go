@@ -36,7 +36,7 @@ func runSteps(r request, run int, inView func(request) (response, error)) ([]res
 
 // nested executes a request on the client. ctx is not from a Tx, so only the goroutine identifies the caller.
 func (r request) nested(ctx context.Context, inner request) error {
-	inner.Client.name = r.Client.name
+	inner.Client = r.Client
 	_, err := perform(ctx, inner)
 	if inner.Op == "watchOpen" && ctx == context.Background() {
 		// A watch reports its errors in its loop.

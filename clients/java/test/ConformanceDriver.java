@@ -5,7 +5,6 @@ import com.google.gson.JsonElement;
 import com.google.gson.JsonNull;
 import com.google.gson.JsonObject;
 import com.google.gson.JsonParser;
-import com.google.gson.JsonPrimitive;
 import io.github.norikv.Consistency;
 import io.github.norikv.Delete;
 import io.github.norikv.Entry;
@@ -100,7 +99,7 @@ final class ConformanceDriver {
 
   private static void executeInUpdate(NoriClient client, JsonObject request) {
     if (request.has("outside")) client.outside(() -> execute(client, request.getAsJsonObject("outside")));
-    if (request.get("client") instanceof JsonObject call) executeOnClient(client, call);
+    if (request.has("direct")) executeOnClient(client, request.getAsJsonObject("direct"));
   }
 
   private static Update increment(NoriClient client, JsonObject request) {
@@ -312,7 +311,7 @@ final class ConformanceDriver {
   }
 
   private static JsonObject responseOrError(JsonObject request) {
-    String name = request.get("client") instanceof JsonPrimitive text ? text.getAsString() : "";
+    String name = request.has("client") ? request.get("client").getAsString() : "";
     var response = new JsonObject();
     Scope span = activateSpan(request);
     if (isSet(request, "cancelled")) Thread.currentThread().interrupt();

@@ -242,7 +242,10 @@ public final class NoriException extends RuntimeException {
     return code;
   }
 
-  /** {@return the key, if the error concerns a single one} For one that is not UTF-8, use {@link #keyBytes}. */
+  /**
+   * {@return the key, if the error concerns a single one} After a conflict on a range, it is the prefix, or else the
+   * lower bound. For one that is not UTF-8, use {@link #keyBytes}.
+   */
   public Optional<String> key() {
     return Optional.ofNullable(failedKey).map(Bytes::text);
   }

@@ -146,7 +146,7 @@ final class TransactRun {
         var found = ViewRequests.readInParts(missing, this::sendInView);
         for (int i = 0; i < missing.size(); i++) reads.put(missing.get(i), found.get(i));
       } catch (NoriException e) {
-        throw fail(e, missing.get(0), "a key", missing.size() == 1 ? missing.get(0) : null);
+        throw fail(e, missing.get(0), "a key");
       }
       return keys.stream().map(key -> writes.changes(key) ? writes.get(key, reads) : reads.get(key)).toList();
     });
@@ -189,7 +189,7 @@ final class TransactRun {
       pages.add(new Scanned(request, page.getCovered()));
       return page;
     } catch (NoriException e) {
-      throw fail(e, hintOf(request), "a range", onlyKey(request));
+      throw fail(e, hintOf(request), "a range");
     }
   }
 
@@ -212,10 +212,9 @@ final class TransactRun {
     return response;
   }
 
-  private NoriException fail(NoriException error, ByteString hint, String subject, @Nullable ByteString key) {
+  private NoriException fail(NoriException error, ByteString hint, String subject) {
     contended = hint;
-    boolean isConflict = error.code() == Code.CONFLICT;
-    failure.compareAndSet(null, isConflict ? conflict(subject + ": " + error.getMessage()).at(key) : error);
+    failure.compareAndSet(null, error.code() == Code.CONFLICT ? conflict(subject + ": " + error.getMessage()) : error);
     return failure();
   }
 
@@ -277,7 +276,7 @@ final class TransactRun {
     if (response.getFailure().getReason() == Reason.REASON_CHANGED && index >= 0 && index < pages.size()) {
       String why = "The range or a leader has changed, or the run exceeded its limit of 10 s";
       contended = hintOf(pages.get(index).request);
-      throw conflict("a range: " + why).at(onlyKey(pages.get(index).request));
+      throw conflict("a range: " + why);
     }
     TxnResult result = TxnCodec.decode(request, response);
     if (result.isCommitted()) return result;
@@ -288,7 +287,7 @@ final class TransactRun {
       case ABSENT -> rejected(Code.VERSION_MISMATCH, absent, result);
       case CHECK -> {
         contended = request.getChecks(index).getKey();
-        if (index < readCount) yield conflict("a key").at(contended);
+        if (index < readCount) yield conflict("a key");
         if (index >= readCount + writes.checks.size()) yield rejected(Code.VERSION_MISMATCH, absent, result);
         boolean exists = request.getChecks(index).getKind() == TxnCheck.Kind.KIND_ABSENT;
         yield rejected(exists ? Code.ALREADY_EXISTS : Code.VERSION_MISMATCH, "The check of a key failed", result);
@@ -304,11 +303,7 @@ final class TransactRun {
     return new NoriException(Code.INVALID_ARGUMENT, reason + NOT_COMMITTED + " " + advice, cause).atKeyOf(cause);
   }
 
-  private static NoriException conflict(String subject) {
-    return new NoriException(Code.CONFLICT, "Conflict on " + subject, null);
-  }
-
-  private static @Nullable ByteString onlyKey(ScanRequest range) {
-    return range.getEndInclusive() && range.getStart().equals(range.getEnd()) ? range.getEnd() : null;
+  private NoriException conflict(String subject) {
+    return new NoriException(Code.CONFLICT, "Conflict on " + subject, null).at(contended.isEmpty() ? null : contended);
   }
 }

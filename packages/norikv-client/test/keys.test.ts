@@ -2,7 +2,7 @@
 import fc from 'fast-check';
 import { hashTagOf } from 'norikv-protocol';
 import { describe, expect, test } from 'vitest';
-import { date, float, integer, keyFormat, tag, text } from '../src/keys.js';
+import { date, float, int64, integer, keyFormat, tag, text } from '../src/keys.js';
 
 const compareBytes = (a, b) => Buffer.compare(Buffer.from(a), Buffer.from(b));
 /** UTF-8 has the order of code points, unlike JavaScript's own comparison of strings. */
@@ -17,6 +17,7 @@ const YEARS = { min: new Date('0000-01-01T00:00:00Z'), max: new Date('9999-12-31
 describe.each([
   ['text', text, fc.oneof(anyText, anyText, fc.string({ unit: 'binary' }))],
   ['integer', integer, fc.oneof(smallInteger, fc.maxSafeInteger())],
+  ['int64', int64, fc.oneof(smallInteger.map(BigInt), fc.bigInt(-(2n ** 63n), 2n ** 63n - 1n))],
   ['float', float, fc.oneof(smallInteger, fc.double({ noNaN: true })).map((value) => value + 0)],
   ['date', date, fc.date(YEARS)],
 ])('a part of type %s', (_, part, values) => {
@@ -35,12 +36,15 @@ describe.each([
   test('is in a range exactly if its value is, including both bounds', async () => {
     const last = keyFormat('app', tag, part);
     const holds = ({ prefix, gte, lt }, found) =>
-      found.startsWith(prefix) && compareBytes(found, gte) >= 0 && compareBytes(found, lt) < 0;
+      found.startsWith(prefix) && compareBytes(found, gte) >= 0 && (lt === undefined || compareBytes(found, lt) < 0);
     const property = fc.property(values, values, values, (from, to, other) => {
       for (const value of [from, to, other]) {
         const isInside = compare(from, value) <= 0 && compare(value, to) <= 0;
         expect(holds(format.range(['acme'], { from, to }), key([value, other]))).toBe(isInside);
         expect(holds(last.range(['acme'], { from, to }), last.key('acme', value))).toBe(isInside);
+        expect(holds(format.range(['acme']), key([value, other]))).toBe(true);
+        expect(holds(last.range(['acme'], { from }), last.key('acme', value))).toBe(compare(from, value) <= 0);
+        expect(holds(last.range(['acme'], { before: to }), last.key('acme', value))).toBe(compare(value, to) < 0);
         expect(key([value, other]).startsWith(format.range(['acme', from]).prefix)).toBe(compare(from, value) === 0);
       }
     });
@@ -65,7 +69,16 @@ test('text beyond ASCII keeps its size, and zero has one key', () => {
   for (const part of [integer, float]) expect(part.encode(-0)).toBe(part.encode(0));
 });
 
+test('parsing keeps a leading U+FEFF, and its error quotes no part', () => {
+  expect(keyFormat(text).parse(Buffer.from('\ufeffa!'))).toEqual(['\ufeffa']);
+  for (const call of [() => keyFormat('app', integer).parse('secret'), () => integer.encode('secret')])
+    expect(call).toThrow(/^(?!.*secret)/);
+});
+
 test.each([
+  ['bounds on a tag', () => keyFormat('app', tag).range([], { from: 'a' })],
+  ['a number as a 64-bit integer', () => int64.encode(2 ** 60)],
+  ['a bigint as a float', () => float.encode(2n ** 60n + 1n)],
   ['an undefined tenant', () => keyFormat('app', tag, text).range([undefined])],
   ['a tenant outside an array', () => keyFormat('app', tag, text).range('a')],
   ['an unknown bound', () => keyFormat('app', integer).range([], { lt: 1 })],

@@ -66,6 +66,7 @@ const CLIENT = {
       {},
     ]),
   ],
+  outside: [],
   close: [],
 };
 const NODE_CLIENT = {

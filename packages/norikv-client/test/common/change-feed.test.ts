@@ -1,16 +1,16 @@
 import { encodeWatchResponse } from 'norikv-protocol';
 import { describe, expect, test } from 'vitest';
 import { NoriError } from '../../src/common/errors.js';
-import type { ChangeOrExpiry, ExpiryWatchOptions, WatchBatch } from '../../src/index.js';
+import type { WatchBatch, WatchOptions } from '../../src/index.js';
 import { change, ScriptedClient, utf8, VERSION } from '../support/scripted-client.js';
 
 const INTERRUPTED = { changes: [], synced: false, reset: false, unreachableGroups: 0, whole: false };
 
 /** Consumes a watch in the background. */
-const consume = (options: Partial<ExpiryWatchOptions> = {}) => {
+const consume = (options: WatchOptions = {}) => {
   const client = new ScriptedClient();
   const feed = client.watch({ progressIntervalMs: 1_000, ...options });
-  const batches: WatchBatch<ChangeOrExpiry>[] = [];
+  const batches: WatchBatch[] = [];
   const ended = (async () => {
     for await (const batch of feed) batches.push(batch);
   })().catch((error: unknown) => error);
@@ -52,18 +52,18 @@ test('delivers a change that cannot be decoded with its batch, and throws only w
   const [badValue, badKey, good] = batches[0]!.changes;
   const error = { code: 'INVALID_ARGUMENT' };
   expect([badValue!.key, badValue!.invalid]).toMatchObject(['bad', { error, value: utf8('value of bad') }]);
-  expect(() => ({ ...badValue })).toThrow(/not valid JSON at key .bad.*change.invalid/);
+  expect(() => ({ ...badValue })).toThrow(/not valid JSON.*change.invalid/);
   expect([badKey!.kind, badKey!.invalid]).toMatchObject(['delete', { error, key: binary.key }]);
-  expect(() => badKey!.key).toThrow(/0xff is not valid UTF-8/);
+  expect(() => badKey!.key).toThrow(/key is not valid UTF-8/);
   expect(good).toStrictEqual({ kind: 'put', key: 'good', value: 1, version: VERSION });
   expect(batches[1]!.cursor).toBe('next');
 });
 
-test('delivers expiries', async () => {
-  const { client, batches } = consume({ expiries: true });
+test('delivers an expiry as a delete that is marked', async () => {
+  const { client, batches } = consume();
   await client.send({ changes: [change('expire', 'a', 5)], expiries: true });
   expect(batches.flatMap(({ changes }) => changes)).toStrictEqual([
-    { kind: 'expire', key: utf8('a'), version: VERSION, expiresAtMs: 5 },
+    { kind: 'delete', expired: true, key: utf8('a'), version: VERSION, expiresAtMs: 5 },
   ]);
 });
 
@@ -207,7 +207,6 @@ test.each<[object, RegExp]>([
   [{ prefixes: new Array(1025).fill('a') }, /limit is 1024/],
   [{ key: 'a', cursor: '' }, /cursor is empty/],
   [{ key: 'a', initial: 'false' }, /initial must be/],
-  [{ key: 'a', expiries: 'false' }, /expiries must be/],
   [{ key: 'a', progressIntervalMs: 199 }, /progressIntervalMs is 199/],
 ])('rejects invalid options at once: %#', (options, message) => {
   expect(() => new ScriptedClient().watch(options)).toThrow(message);

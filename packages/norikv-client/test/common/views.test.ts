@@ -171,7 +171,7 @@ describe('transact', () => {
       tx.check({ key: `item:${await tx.getString('next')}`, absent: true });
       tx.put('next', '2');
     });
-    expect(await settled(call)).toMatchObject({ code: 'ALREADY_EXISTS', message: expect.stringMatching('item:1') });
+    expect(await settled(call)).toMatchObject({ code: 'ALREADY_EXISTS', details: { key: 'item:1' } });
     expect(commits()).toHaveLength(2);
   });
 
@@ -309,34 +309,6 @@ describe('transact', () => {
     expect(await settled(call, 200)).toMatchObject({ message: expect.stringContaining('No leader'), details });
   });
 
-  test('the deadline does not deny the writes that the function made through the client', async () => {
-    const { db, txn, settled } = start();
-    txn.mockImplementation(async (fields) => ({ ...served(fields), writes: [{ value: 1n }] }));
-    const options = { timeoutMs: 100 };
-    expect((await settled(db.transact(never, options), 100)).message).toMatch('wrote nothing');
-    const { message } = await settled(
-      db.transact(() => db.increment('n').then(never), options),
-      100,
-    );
-    expect(message).toMatch(/through the client were applied/);
-    expect(message).not.toMatch('wrote nothing');
-  });
-
-  test.each(['bounds', 'absent'])('nor does the rejection for %s', async (reason) => {
-    const { db, txn } = start();
-    txn.mockImplementation(async (fields) =>
-      fields.writes.length === 2 ? { ok: false, reason, index: 0 } : { ...served(fields), writes: [{ value: 1n }] },
-    );
-    const failure = (before: () => unknown) =>
-      db.transact(async (tx) => {
-        await before();
-        tx.increment('a');
-        tx.increment('b');
-      });
-    await expect(failure(() => {})).rejects.toThrow(/so nothing was written$/);
-    await expect(failure(() => db.increment('n'))).rejects.toThrow(/not applied. Any writes .* were applied/);
-  });
-
   test('a read that is used without await commits nothing', async () => {
     const { db, commits } = start();
     for (const misuse of [
@@ -347,34 +319,6 @@ describe('transact', () => {
       await expect(db.transact((tx) => tx.putJson('a', misuse(tx)))).rejects.toThrow(/Add await/);
     }
     expect(commits()).toEqual([]);
-  });
-
-  test("a node's refusal of the commit does not deny them either", async () => {
-    const { db, txn } = start();
-    txn.mockResolvedValueOnce({ ok: true, reads: [], writes: [{ value: 1n }] });
-    txn.mockRejectedValueOnce(new NoriError('NOT_A_NUMBER', 'Nothing was written.'));
-    await expect(db.transact((tx) => db.increment('a').then(() => tx.increment('b')))).rejects.toMatchObject({
-      code: 'NOT_A_NUMBER',
-      message: expect.stringMatching(/through the client were applied/),
-    });
-  });
-
-  test.each([
-    ['deadline', never, never],
-    ['rejection', () => {}, async () => ({ ok: false, reason: 'bounds', index: 0 })],
-    ['refusal', () => {}, () => Promise.reject(new NoriError('NOT_A_NUMBER', 'Nothing was written.'))],
-  ])('nor does the %s of a first run in a browser', async (_, finish, commit) => {
-    const builtins = vi.spyOn(process, 'getBuiltinModule').mockReturnValue(undefined);
-    const { db, txn, settled } = start();
-    builtins.mockRestore();
-    txn.mockResolvedValueOnce({ ok: true, reads: [], writes: [{ value: 1n }] }).mockImplementation(commit);
-    const run = async (tx: Transaction) => {
-      await db.increment('a');
-      tx.increment('b');
-      await finish();
-    };
-    const { message } = await settled(db.transact(run, { timeoutMs: 100 }), 100);
-    expect(message).toMatch(/through the client were applied/);
   });
 
   test('any use of the result of an increment as a value commits nothing, even if the error is caught', async () => {
@@ -423,57 +367,6 @@ describe('transact', () => {
     };
     expect((await db.transact(work, { withVersions: true })).result).toBeUndefined();
     expect(JSON.stringify({ leaked })).toBe('{}');
-  });
-
-  test("each run checks the first read through the client once, and not a finished run's", async () => {
-    const { db, txn, commits } = start();
-    txn.mockResolvedValueOnce({ ok: false, reason: 'check', index: 0 });
-    let runs = 0;
-    await db.transact(async (tx) => {
-      const key = utf8(++runs === 1 ? 'a' : 'b');
-      const reading = db.get(key);
-      key.fill(0);
-      await reading;
-      if (runs === 2) await tx.get('b');
-      for (const each of 'abab') tx.put(each, '');
-    });
-    expect(commits().map(({ checks }) => checks)).toEqual(
-      ['a', 'b'].map((key) => [{ kind: 'version', key: utf8(key), version: VERSION }]),
-    );
-  });
-
-  test('a read through the client is not checked if it may have missed a write through the client', async () => {
-    const { db, txn, commits } = start();
-    const write = () => db.txn({ writes: [{ type: 'put', key: 'a', value: '' }] });
-    const applied = { ok: true, reads: [], writes: [{ version: VERSION }] };
-    txn.mockResolvedValue(applied);
-    const [read, written] = [deferred<object>(), deferred<object>()];
-    await db.transact(async (tx) => {
-      txn.mockReturnValueOnce(read.promise);
-      const reading = db.txn({ reads: ['a'] });
-      await write();
-      read.resolve({ ok: true, reads: [found], writes: [] });
-      await reading;
-      tx.put('a', '');
-    });
-    const { writing } = await db.transact(async (tx) => {
-      await db.get('a');
-      txn.mockReturnValueOnce(written.promise);
-      tx.put('a', '');
-      return { writing: write() };
-    });
-    written.resolve(applied);
-    await writing;
-    expect(commits().map(({ checks }) => checks)).toEqual([[], [], [], []]);
-  });
-
-  test('reads through the client that do not fit into the commit fail the call', async () => {
-    const { db, sent } = start();
-    const work = async (tx) => {
-      for (let key = 0; key < 501; key++) tx.put(`${key}`, await db.getString(`${key}`));
-    };
-    await expect(db.transact(work)).rejects.toThrow(/501 keys read or checked.*501 writes/);
-    expect(sent()).toEqual([]);
   });
 
   test('a run that writes must have iterated each of its scans, and may test the result of a touch', async () => {

@@ -8,7 +8,7 @@ import { NoriError, type NoriErrorCode } from '../../src/common/errors.js';
 import { LockSession, type LockTransport } from '../../src/common/lock-session.js';
 import type { RecipeClient } from '../../src/common/recipe-client.js';
 import type { WatchRequest } from '../../src/common/watch-request.js';
-import type { ExpiryWatchOptions } from '../../src/common/watch-types.js';
+import type { WatchOptions } from '../../src/common/watch-types.js';
 
 export const utf8 = (text: string): Uint8Array => new TextEncoder().encode(text);
 export const VERSION = { term: 1, index: 1 };
@@ -89,7 +89,7 @@ export class ScriptedClient implements RecipeClient {
     close: vi.fn(),
   });
 
-  watch(options: Partial<ExpiryWatchOptions>, policy?: FeedPolicy): ChangeFeed {
+  watch(options: WatchOptions, policy?: FeedPolicy): ChangeFeed {
     const open = (request: WatchRequest) =>
       this.streams[this.streams.push(new ScriptedStream(request, () => this.mismatch)) - 1]!;
     return new ChangeFeed<WatchStream>(this.scope, open, options, policy);

@@ -48,7 +48,7 @@ test('import refuses the file of an export that ran out of space at the end of a
   withDirectory(async (dir) => {
     await putAll(200, 0);
     await putAll(200, 512 - ((await norikv(exporting)).text.indexOf('\n') + 1));
-    expect((await norikv(exporting)).text).toHaveLength(200 * 512);
+    expect((await norikv(exporting)).text.indexOf('\n')).toBe(511);
     expect((await norikv(exporting, { smallFile: join(dir, 'part') })).stderr).toContain('OUTPUT_FAILED');
     await expectRefused(join(dir, 'part'));
   }));
@@ -60,5 +60,14 @@ test('import refuses an export without a snapshot that has lost its node', { tim
   await once(child.stdout, 'readable');
   await cluster.close();
   const { stderr } = await norikv(['import', '-', '--dry-run'], { input: await buffer(child.stdout) });
-  expect(stderr).toContain('the export that wrote this input has failed');
+  expect(stderr).toContain('only a part of an export');
+});
+
+test('export takes the bounds of scan, and an empty range survives export and import', async () => {
+  await putAll(5, 0);
+  const keysOf = async (...flags) => (await norikv([...exporting, ...flags])).text.match(/k\d+/g);
+  expect(await keysOf('--start', 'k1001', '--end', 'k1003')).toEqual(['k1001', 'k1002']);
+  expect(await keysOf('--prefix', 'k', '--after', 'k1003')).toEqual(['k1004']);
+  const { stdout: input } = await norikv([...exporting, '--prefix', 'none']);
+  expect(await norikv(['import', '-', ...exporting.slice(1)], { input })).toMatchObject({ code: 0 });
 });

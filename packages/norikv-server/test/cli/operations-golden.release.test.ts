@@ -41,6 +41,8 @@ const clusterIn = async (dir, { nodes, tls }) => {
   };
 };
 
+/** An export as the releases up to 0.8.0 wrote it. */
+const withoutMore = (text) => text.replaceAll(',"more":true}', '}');
 const rowsOf = (lines) => lines.trim().split('\n').map(JSON.parse);
 
 /** Kills an undo between two of its requests for one set of transactions. */
@@ -79,7 +81,7 @@ const KINDS = {
       await start([1, 2]);
       await until(async () => (await cluster.fetch(1, '/readyz')).ok, WAIT);
       expect(await run(`status --endpoints ${cluster.rpc(1)}`)).toMatch(/feature level +14 /);
-      expect(await run('export')).toBe(read('export'));
+      expect(withoutMore(await run('export'))).toBe(read('export'));
     },
   },
 
@@ -96,7 +98,7 @@ const KINDS = {
       const cursors = [];
       // 0.7.0 names all keys by the empty prefix.
       const all = set.endsWith('41c0147a') ? { prefix: '' } : {};
-      for (const range of [{ prefix: 'shop:' }, all, { keys: ['shop:1'], expiries: true }]) {
+      for (const range of [{ prefix: 'shop:' }, all, { keys: ['shop:1'] }]) {
         for await (const { cursor } of db.watch(range)) if (cursor !== undefined && cursors.push(cursor)) break;
       }
       writeFileSync(join(dir, 'cursors'), cursors.join('\n'));
@@ -111,12 +113,12 @@ const KINDS = {
       expect(filesOf(join(dir, 'n1')).some((name) => read(`n1/${name}`).includes('"usersChange"'))).toBe(true);
       // Three suffice only if all five vote.
       await start([3, 4, 5]);
-      expect(await run('export')).toBe(read('export'));
-      expect((await run('export --from backups')).split('\n').sort()).toEqual(read('export').split('\n').sort());
+      expect(withoutMore(await run('export'))).toBe(read('export'));
+      expect(withoutMore(await run('export --from backups')).split('\n').sort()).toEqual(read('export').split('\n').sort());
       expect(await run('user list')).toContain('shop');
       const db = await cluster.client({ timeoutMs: 60_000 });
       const counts = [];
-      for (const [at, range] of [{ prefix: 'shop:' }, {}, { keys: ['shop:1'], expiries: true }].entries()) {
+      for (const [at, range] of [{ prefix: 'shop:' }, {}, { keys: ['shop:1'] }].entries()) {
         counts.push(0);
         for await (const { changes, synced } of db.watch({ ...range, cursor: read('cursors').split('\n')[at] })) {
           counts[at] += changes.length;

@@ -2,7 +2,7 @@ import { expect, onTestFinished, test } from 'vitest';
 import { DamagedCluster } from '../cluster/damaged-nodes.js';
 import { norikv } from './norikv.js';
 
-test('a failed export names --salvage, which exits with 7 and prints rows that can be imported', async () => {
+test('a failed export names --salvage, which exits with 7 and prints rows that can be imported as a part', async () => {
   const cluster = new DamagedCluster();
   onTestFinished(() => cluster.close());
   await cluster.start(1);
@@ -16,5 +16,6 @@ test('a failed export names --salvage, which exits with 7 and prints rows that c
   expect([code, failure]).toEqual([7, expect.stringContaining('EXPORT_INCOMPLETE')]);
   expect(JSON.parse(report)).toMatchObject({ keys: 2, ranges: [{ kind: 'unreadable', group: 1 }] });
   expect(text.match(/(?<="key":")[^"]+/g)).toEqual([first.key, last.key].sort());
-  expect(await norikv(['import', '-'], { env, input: stdout })).toMatchObject({ code: 0 });
+  expect((await norikv(['import', '-'], { env, input: stdout })).stderr).toContain('--partial');
+  expect(await norikv(['import', '-', '--partial'], { env, input: stdout })).toMatchObject({ code: 0 });
 }, 60_000);

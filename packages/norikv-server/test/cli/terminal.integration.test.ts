@@ -146,10 +146,6 @@ test.each([
   expect(await piped(['txn', JSON.stringify({ reads: [key] })])).toBe(`read\t${columns}\n`);
 });
 
-test('in a pipe, a value forges no expiry', async () => {
-  await run('put', '5', 'v\t2030');
-  expect(await firstOutputOfWatch('--prefix', '5', '--expiries')).toBe("put\t5\t$'v\\t2030'\n");
-});
 
 test('commands print through output.ts, unless they escape their text themselves', () => {
   const dir = new URL('../../src/cli/', import.meta.url);

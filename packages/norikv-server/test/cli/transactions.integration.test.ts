@@ -175,20 +175,17 @@ const watch = (...args: string[]) => {
   return { child, output, until, exit: once(child, 'close').then(([code]) => code) };
 };
 
-test('watch --expiries and GET /watch?expiries=true report an expiry, and a plain watch prints nothing new', async () => {
-  const [asking, plain] = [watch('--expiries'), watch()];
-  const events = (await fetch(`${url}/watch?key=w:ttl&expiries=true`)).body!.pipeThrough(new TextDecoderStream());
-  for (const each of [asking, plain]) await each.until('stderr', 'Up to date');
+test('watch and GET /watch report an expiry as a delete that is marked', async () => {
+  const [plain, json] = [watch(), watch('-o', 'json')];
+  const events = (await fetch(`${url}/watch?key=w:ttl`)).body!.pipeThrough(new TextDecoderStream());
+  await Promise.all([plain.until('stderr', 'Up to date'), json.until('stdout', '"synced":true')]);
   await fetch(`${url}/kv/w:ttl?ttl_ms=50`, { method: 'PUT', body: 'v' });
-  await asking.until('stdout', 'expire');
-  expect(asking.output.stdout).toMatch(/^put\tw:ttl\tv\t(\S+Z)\nexpire\tw:ttl\t\1\n$/);
+  await Promise.all([plain.until('stdout', 'expired'), json.until('stdout', 'expired')]);
+  expect(plain.output.stdout).toBe('put\tw:ttl\tv\ndelete\tw:ttl\texpired\n');
   let text = '';
-  for await (const chunk of events) if ((text += chunk).includes('"expire"')) break;
-  expect(text).toMatch(/\{"kind":"expire","key":"w:ttl","version":\{.*?\},"expiresAtMs":\d+\}/);
-  await run('put', 'w:ttl', 'w');
-  await run('delete', 'w:ttl');
-  await plain.until('stdout', 'delete');
-  expect(plain.output.stdout).toBe('put\tw:ttl\tv\nput\tw:ttl\tw\ndelete\tw:ttl\n');
+  for await (const chunk of events) if ((text += chunk).includes('"expired"')) break;
+  for (const output of [text, json.output.stdout])
+    expect(output).toMatch(/\{"kind":"delete","expired":true,"key":"w:ttl","version":\{.*?\},"expiresAtMs":\d+\}/);
 });
 
 test('watch refuses a cursor file without a cursor', () =>

@@ -231,18 +231,18 @@ describe.each(['node', 'web'])('the %s client', (kind) => {
     await put({ keepTtl: undefined, KEEPTTL: true }).toThrow('Did you mean keepTtl');
   });
 
-  test('only a watch that asks has expiry events', async () => {
+  test('a watch has the writes of every kind that follow its call, although it is read later', async () => {
     const db = await connect(kind);
-    const key = at('brief');
-    const [asking, plain] = [db.watch({ key, expiries: true }), db.watch({ key })];
-    await asking.next();
-    await plain.next();
-    const { version } = await db.put(key, 'x', { ttlMs: 1 });
-    const seen = [];
-    while (seen.length < 2) seen.push(...(await asking.next()).value!.changes);
-    expect(seen[1]).toStrictEqual({ kind: 'expire', key: seen[0]!.key, version, expiresAtMs: seen[0]!.expiresAtMs });
-    await db.put(key, 'y');
-    expect((await read(plain, 2)).changes.map((change) => change.kind)).toEqual(['put', 'put']);
+    for (const [name, write] of Object.entries({
+      put: (key) => db.put(key, ''),
+      increment: (key) => db.increment(key),
+      transact: (key) => db.transact((tx) => tx.put(key, '')),
+      lock: (key) => db.tryLock(key).then((lock) => lock.release()),
+    })) {
+      const watch = db.watch({ key: at(name) });
+      await write(at(name));
+      expect((await read(watch, 1)).changes[0], name).toMatchObject({ kind: 'put' });
+    }
   });
 
   test('a live map follows puts, deletes and expiries', async () => {

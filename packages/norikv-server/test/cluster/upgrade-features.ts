@@ -107,12 +107,12 @@ export class UpgradeFeatures {
     const expiries = clients.map(async (client, at) => {
       const prefix = `brief ${at}/`;
       const keys = ACCOUNTS.map((key) => prefix + key);
-      const watch = client.watch({ prefix, expiries: true });
+      const watch = client.watch({ prefix });
       await watch.next();
       await Promise.all(keys.map((key) => clients[1 - at].put(key, '', { ttlMs: 1 })));
       const expired = [];
       for await (const { changes } of watch) {
-        expired.push(...changes.filter(({ kind }) => kind === 'expire').map(({ key }) => text(key)));
+        expired.push(...changes.filter((change) => change.expired).map(({ key }) => text(key)));
         if (expired.length >= keys.length) break;
       }
       expect(expired.sort()).toEqual(keys.sort());

@@ -138,7 +138,7 @@ export class Ageing {
   async #enableExpiryEvents(): Promise<void> {
     const { shared, nodes } = this.#sim;
     const request = { keys: [], prefixes: [''], initial: false, cursor: undefined, progressIntervalMs: 1000 };
-    const stream = plainWatch(shared, this.#caller.name, nodes[0]!.nodeId, { ...request, expiries: true });
+    const stream = plainWatch(shared, this.#caller.name, nodes[0]!.nodeId, request);
     while (!(await stream.next()).synced);
     stream.close();
   }

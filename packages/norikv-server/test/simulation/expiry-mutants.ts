@@ -83,7 +83,7 @@ export const EXPIRY_MUTANTS: readonly WorldMutant[] = [
   mutant(
     'synced-while-sweeps-are-late',
     'txnLag',
-    'A watch with expiries is synced, although its leader reports late sweeps (rule 16).',
+    'A watch is synced, although its leader reports late sweeps (rule 16).',
     patch('core/watch/leader-progress', 'result.areExpiriesLate === true', 'false'),
   ),
   mutant(

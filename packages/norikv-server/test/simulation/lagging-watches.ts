@@ -12,8 +12,8 @@ const EXPIRING_KEYS = 64;
 /** One fills a scaled sweep. */
 const EXPIRING_VALUE = '.'.repeat(32);
 
-const syncedWatcher = async (sim: Simulation, rng: Rng, wantsExpiries?: boolean): Promise<Watcher> => {
-  const watcher = sim.transactions!.newWatcher(rng.pick(sim.nodes).nodeId, rng.fork(), wantsExpiries);
+const syncedWatcher = async (sim: Simulation, rng: Rng): Promise<Watcher> => {
+  const watcher = sim.transactions!.newWatcher(rng.pick(sim.nodes).nodeId, rng.fork());
   await watcher.catchUp(CATCH_UP_MS, 'at its start');
   return watcher;
 };
@@ -32,7 +32,7 @@ export const consumerStalled = async (sim: Simulation, rng: Rng): Promise<void> 
 
 export const sweepsLate = async (sim: Simulation, rng: Rng): Promise<void> => {
   while (!sim.transactions!.expiries.areInUse) await sim.pause(100);
-  const watcher = await syncedWatcher(sim, rng, true);
+  const watcher = await syncedWatcher(sim, rng);
   const tag = `${TXN_PREFIX}{backlog}`;
   const put = { kind: 'put', value: EXPIRING_VALUE, ttlMs: 200 } as const;
   const writes = Array.from({ length: EXPIRING_KEYS }, (_, i) => ({ ...put, key: tag + i }));

@@ -87,10 +87,10 @@ export class Transactions implements AppliedLogObserver {
   }
 
   /** A watcher of all keys that uses only one node. */
-  newWatcher(nodeId: string, rng: Rng, wantsExpiries?: boolean): Watcher {
+  newWatcher(nodeId: string, rng: Rng): Watcher {
     const name = `a caller of ${nodeId}`;
     const watch = (request: WatchRequest) => plainWatch(this.#sim.shared, name, nodeId, request);
-    return new Watcher(this.#sim, this.#log, { name, watch }, rng, { keys: [], prefixes: [''] }, wantsExpiries);
+    return new Watcher(this.#sim, this.#log, { name, watch }, rng, { keys: [], prefixes: [''] });
   }
 
   /** The group's keys after its newest applied entry, including the expired ones that have had no event. */

@@ -62,6 +62,7 @@ const holds = ({ is }: TextCheck, slot: Slot | undefined): boolean =>
 /** The key after the write, or the reason for a rejection. */
 const written = (write: TextWrite, slot: Slot | undefined, id: number): Slot | undefined | 'bounds' | 'absent' => {
   const ttl = write.ttlMs ? { expiresAtMs: undefined, ttlOf: id } : { expiresAtMs: 0, ttlOf: 0 };
+  if (write.kind === 'put' && write.keepTtl && slot === undefined) return 'absent';
   if (write.kind === 'put') return { ...((write.keepTtl && slot) || ttl), value: write.value, version: undefined };
   if (write.kind === 'touch') return slot === undefined ? 'absent' : { ...slot, ...ttl };
   if (write.kind !== 'increment') return undefined;
@@ -84,7 +85,9 @@ const stepTxn = (state: State, txn: TextTxn, id: number, output: Result | typeof
   const { checks = [], reads = [], writes = [] } = txn;
   const slots = writes.map((write) => written(write, state[write.key], id));
   const failedCheck = checks.findIndex((check) => !holds(check, state[check.key]));
-  const index = failedCheck >= 0 ? failedCheck : slots.findIndex((slot) => typeof slot === 'string');
+  // The node checks the keys of these puts before it evaluates any write.
+  const failedPut = writes.findIndex(({ kind }, at) => kind === 'put' && slots[at] === 'absent');
+  const index = [failedCheck, failedPut].find((at) => at >= 0) ?? slots.findIndex((slot) => typeof slot === 'string');
   if (index >= 0) {
     if (output === UNKNOWN || output.kind === 'refused') return state;
     const [reason, { key }] = failedCheck >= 0 ? ['check', checks[index]!] : [slots[index], writes[index]!];
@@ -273,7 +276,10 @@ export class TxnHistories {
       return kind === 'touch' ? { kind, key, ttlMs: ttlOf(rng) } : { kind, key };
     };
     const writes = some(0.45).map(write);
-    const txn = { checks: some(0.2).map(check), reads: writes.length === 0 ? keys : some(0.5), writes };
+    // A leader of a released build would create the key.
+    const kept = this.#sim.profile.upgrades ? writes.filter((each) => each.keepTtl) : [];
+    const checks = [...some(0.2).map(check), ...kept.map(({ key }) => ({ key, is: 'present' as const }))];
+    const txn = { checks, reads: writes.length === 0 ? keys : some(0.5), writes };
     return { request: { kind: 'txn', key: tag, txn }, txn };
   }
 

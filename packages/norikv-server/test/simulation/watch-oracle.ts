@@ -55,8 +55,8 @@ const describe = (change: TextChange | undefined): string =>
  * - A later batch has exactly the changes between the previous positions and its own, in their order. Only the
  *   expiries of one entry may arrive in any order.
  * - A starting cursor, and that of a `synced` batch, are after every change that was applied before the watch opened.
- * - At a `synced` batch, the consumer's state is the store's at the cursor. It lacks no change, and with `expiries`
- *   has no expired value, that is older than the promised lag.
+ * - At a `synced` batch, the consumer's state is the store's at the cursor. It lacks no change, and has no expired
+ *   value, that is older than the promised lag. It has every part of a transaction that was decided before it opened.
  * - A watch that merges transactions gets a part at its decision instead of its resolve, exactly once and in the order
  *   of each key. No transaction after its starts lacks the copies for that, and the banks keep their totals.
  * - All of that holds across a split. No cursor returns to the old layout, and the split does not end one at its seal.
@@ -69,6 +69,8 @@ export class WatchOracle {
   /** A term of the last cursor, which tells its layout. */
   #term = Number.POSITIVE_INFINITY;
   readonly #openedAtMs: number;
+  /** The parts whose transaction may have been acknowledged before the watch opened. */
+  readonly #decidedParts: readonly SpreadPart[];
   /** Undefined until the first cursor. */
   #indexes: readonly number[] | undefined;
   #merge: Merge | undefined;
@@ -84,6 +86,8 @@ export class WatchOracle {
     this.#request = request;
     if (request.cursor !== undefined) this.#term = termOf(request.cursor);
     this.#openedAtMs = sim.clock.monotonic();
+    // A leader of a released build does not report them.
+    this.#decidedParts = sim.profile.upgrades ? [] : log.spreadParts.filter(({ changes }) => changes.some(this.#wants));
     this.#indexes = request.cursor === undefined ? undefined : this.#indexesOf(request.cursor);
     if (request.cursor !== undefined) this.#merge = mergeOf(request.cursor);
     if (this.#indexes !== undefined) this.#state = this.#startingState(this.#indexes);
@@ -120,8 +124,7 @@ export class WatchOracle {
   readonly #matches = (key: string): boolean =>
     this.#request.keys.includes(key) || this.#request.prefixes.some((prefix) => key.startsWith(prefix));
 
-  readonly #wants = ({ kind, key }: TextChange): boolean =>
-    this.#matches(key) && (kind !== 'expire' || this.#request.expiries);
+  readonly #wants = ({ key }: TextChange): boolean => this.#matches(key);
 
   /** An entry that was applied by `untilMs`, and whose changes the watch has not delivered. */
   missedEntry(untilMs: number): string | undefined {
@@ -161,10 +164,6 @@ export class WatchOracle {
       if (synced) this.#fail('is synced without a cursor');
       return;
     }
-    const from = this.#indexes ?? indexes;
-    if (from.some((index, at) => (synced || indexes[at]! > index) && this.#precedesActivation(index, at))) {
-      this.#fail('runs from a position before the activation of expiry events');
-    }
     this.#indexes = indexes;
     if (this.#merge !== undefined) this.#checkWhole(this.#merge);
     if (!synced && !isFirst) return;
@@ -172,7 +171,16 @@ export class WatchOracle {
     if (isFirst && this.#request.initial) this.#sim.count('initial state checked');
     const missed = this.missedEntry(Math.max(this.#openedAtMs, synced ? madeAtMs - SYNCED_LAG_MS : 0));
     if (missed !== undefined) this.#fail(`is up to date before ${missed}`);
-    if (synced && this.#request.expiries) this.#checkNothingOverdue(madeAtMs);
+    if (!synced) return;
+    this.#checkNothingOverdue(madeAtMs);
+    this.#checkDecidedParts(indexes);
+  }
+
+  #checkDecidedParts(indexes: readonly number[]): void {
+    for (const part of this.#isBeforeSplit ? [] : this.#decidedParts) {
+      if (part.resolveIndex <= indexes[this.#groups.indexOf(part.group)]! || isEarly(part, this.#merge)) continue;
+      this.#fail(`is synced without the part of ${part.attempt} in group ${part.group}`);
+    }
   }
 
   /** The new groups' logs begin with the old entries, so a change that the watch has skipped is expected next. */
@@ -182,11 +190,6 @@ export class WatchOracle {
     const index = Math.min(this.#indexes![0]!, old.lastIndex(ONLY_GROUP));
     this.#indexes = this.#groups.map(() => index);
     this.#sim.count('watch continued across the split');
-  }
-
-  #precedesActivation(index: number, at: number): boolean {
-    const { activation } = this.#log.model(this.#groups[at]!);
-    return this.#request.expiries && (activation === undefined || index < activation.index);
   }
 
   #checkNothingOverdue(madeAtMs: number): void {
@@ -303,7 +306,7 @@ export class WatchOracle {
   #startingState(indexes: readonly number[]): Map<string, Cell> {
     const cells = [...this.#storedAt(indexes)].filter(([key, cell]) => {
       const model = this.#log.model(this.#groupOf(key));
-      return !this.#request.expiries || model.isLive(cell) || model.isCovered(cell);
+      return model.isLive(cell) || model.isCovered(cell);
     });
     return new Map(cells);
   }
@@ -314,16 +317,15 @@ export class WatchOracle {
       const [held, cell] = [this.#state.get(key), stored.get(key)];
       if (isDeepStrictEqual(held, cell)) continue;
       const model = this.#log.model(this.#groupOf(key));
-      // An initial state omits expired values. Only a consumer without `expiries` may keep one after its event.
-      if (!model.isLive(cell) && (this.#request.expiries ? held === undefined : !model.isLive(held))) continue;
+      // An initial state omits expired values.
+      if (!model.isLive(cell) && held === undefined) continue;
       this.#fail(`has ${key} = ${JSON.stringify(held)} at its cursor, not ${JSON.stringify(cell)}`);
     }
   }
 
   /**
    * @param isHealed all replicas are reachable. During the faults, one that lacks the history may be the only one
-   * @throws Error unless the history of a watched group really ends after the watch's position, or its expiry
-   * events begin after it
+   * @throws Error unless the history of a watched group really ends after the watch's position
    */
   checkCompacted(isHealed: boolean): void {
     if (this.#isBeforeSplit) {
@@ -336,10 +338,6 @@ export class WatchOracle {
       this.#indexes = this.#groups.map(() => boundary.start.index);
       const starts = dataGroups(this.#sim).map(() => boundary.start.index);
       if (this.#groups.length > 1) this.#merge = { starts, indexes: starts };
-    }
-    if (this.#indexes?.some((index, at) => this.#precedesActivation(index, at))) {
-      this.#sim.count('cursor before the activation');
-      return;
     }
     const isShort = (this.#merge === undefined ? this.#groups : dataGroups(this.#sim)).some((group, at) => {
       const index = (this.#merge?.indexes ?? this.#indexes)?.[at];

@@ -10,7 +10,6 @@ export interface WatchRequest {
   readonly keys: readonly string[];
   readonly prefixes: readonly string[];
   readonly initial: boolean;
-  readonly expiries: boolean;
   /** Only a plain watch uses it. Its cursors then have the format of 0.7.0. */
   readonly partial: boolean;
   readonly cursor: string | undefined;
@@ -39,12 +38,13 @@ interface Batch extends Omit<TextBatch, 'changes'> {
     readonly key: Uint8Array;
     readonly value?: Uint8Array;
     readonly expiresAtMs?: number;
+    readonly expired?: true;
   })[];
 }
 
 const textBatchOf = ({ changes, cursor, resume, synced, reset }: Batch): TextBatch => ({
-  changes: changes.map(({ kind, key, value, version: { term, index }, expiresAtMs = 0 }) => ({
-    ...{ kind, key: textOf(key), value: value === undefined ? '' : textOf(value) },
+  changes: changes.map(({ kind, expired, key, value, version: { term, index }, expiresAtMs = 0 }) => ({
+    ...{ kind: expired ? 'expire' : kind, key: textOf(key), value: value === undefined ? '' : textOf(value) },
     ...{ version: { term, index }, expiresAtMs },
   })),
   cursor: cursor || undefined,
@@ -67,7 +67,7 @@ export const sdkWatch = (client: NoriClient, { keys, prefixes, partial: _, ...re
 export const plainWatch = (shared: SharedState, name: string, nodeId: string, request: WatchRequest): WatchStream => {
   const { clock, wires, nodeOf } = shared;
   const { keys, prefixes, cursor = '' } = request;
-  const query = { ...request, keys: keys.map(bytesOf), prefixes: prefixes.map(bytesOf), cursor };
+  const query = { ...request, expiries: true, keys: keys.map(bytesOf), prefixes: prefixes.map(bytesOf), cursor };
   const service = nodeOf(nodeId)?.service;
   let feed: ChangeFeed | undefined;
   /** Runs `fn` in the process that the stream was opened to. */

@@ -54,7 +54,6 @@ export class Watcher {
   readonly #rng: Rng;
   readonly #ranges: Ranges;
   /** From the time at which the run uses expiry events. */
-  readonly #wantsExpiries: boolean;
   /** All cursors that it has received. */
   readonly #cursors: string[] = [];
   /** Where the next stream starts. */
@@ -68,14 +67,12 @@ export class Watcher {
     caller: Source,
     rng: Rng,
     ranges: Ranges = pickRanges(sim, rng),
-    wantsExpiries: boolean = rng.chance(0.7),
   ) {
     this.#sim = sim;
     this.#log = log;
     this.#caller = caller;
     this.#rng = rng;
     this.#ranges = ranges;
-    this.#wantsExpiries = wantsExpiries;
     this.#initial = rng.chance(0.5);
   }
 
@@ -134,12 +131,10 @@ export class Watcher {
 
   #connect(): OpenWatch {
     const progressIntervalMs = this.#rng.pick([200, 1000]);
-    const expiries = this.#wantsExpiries && this.#sim.transactions!.expiries.areInUse;
     const isMerged = this.#cursor !== undefined && decodeCursor(this.#cursor).starts !== undefined;
     const partial = !isMerged && this.#rng.chance(0.25);
     const request = {
       ...this.#ranges,
-      expiries,
       partial,
       initial: this.#initial,
       cursor: this.#cursor,

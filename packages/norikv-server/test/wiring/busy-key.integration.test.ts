@@ -7,7 +7,7 @@ import { NodeError } from '../../src/domain/node-error.js';
 import { get, put, scanQuery, text, utf8 } from '../core/fixture.js';
 import { check, incrementOf, putOf, touchOf, transact } from '../core/txns.js';
 import { VirtualCluster } from './virtual-cluster.js';
-import { syncedWatcher } from './watcher.js';
+import { syncedWatcher, Watcher } from './watcher.js';
 
 const IDS = ['n1', 'n2', 'n3'];
 const CALLERS = 40;
@@ -219,6 +219,24 @@ describe.each(['spread', 'auto'])('with leader-placement %s', (placement) => {
     expect(problems()).toMatchObject([{ code: 'KEYS_LOCKED', isCritical: true }]);
     await finish();
     await cluster.until(() => related.isSynced);
+  });
+
+  test('a watch is not synced while a part from before its barrier locks a watched key (rule 15)', async () => {
+    const [key, other] = [keyIn(1, 'ticket:'), keyIn(1, 'config:')];
+    const { cursor } = (await syncedWatcher(cluster, 'n1', { keys: [key, other] })).batches[0];
+    const finish = await hold(key);
+    const watchers = [{ cursor }, { initial: true }, {}].map((start) => new Watcher(cluster, 'n1', { keys: [key, other], ...start }));
+    await pass(1500);
+    await cluster.settle(run({ writes: [putOf(other, 'meanwhile')] }));
+    await pass(500);
+    for (const { batches } of watchers) expect(batches.filter(({ synced }) => synced)).toEqual([]);
+    expect(watchers[0].changes).toEqual([`put ${other} meanwhile`]);
+    await finish();
+    await cluster.until(() => watchers.every(({ isSynced }) => isSynced));
+    for (const { batches } of watchers) {
+      const seen = batches.slice(0, batches.findIndex(({ synced }) => synced) + 1).flatMap(({ changes }) => changes);
+      expect(seen.map((change) => text(change.key))).toContain(key);
+    }
   });
 
   test("a participant's refusal reaches the caller with its retry delay", async () => {

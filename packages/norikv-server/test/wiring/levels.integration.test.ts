@@ -140,17 +140,12 @@ describe.skipIf(lacking(hasReleased(BASE.commit), 'fetch the full git history (g
       expect([statusOf('n1').current, await cluster.keys('n1')]).toEqual([3, KEYS]);
     });
 
-    test('a cursor from before the first expiry event resumes, but not with expiries', async () => {
+    test('a cursor from before the first expiry event resumes', async () => {
       await bootstrap(released, released, released);
       const { cursor } = (await syncedWatcher(cluster, 'n1', { keys: ['a'] })).batches[0]!;
       await cluster.put('n1', ['a']);
       for (const id of IDS) await restart(id);
       expect((await syncedWatcher(cluster, 'n1', { keys: ['a'], cursor })).changes).toHaveLength(1);
-      const early = syncedWatcher(cluster, 'n1', { keys: ['a'], cursor, expiries: true });
-      await expect(early).rejects.toMatchObject({
-        code: 'COMPACTED',
-        message: expect.stringContaining('expiry events'),
-      });
     });
 
     test('a blank node does not join beside a held member (rule 30)', async () => {

@@ -57,7 +57,8 @@ const ERRORS: Readonly<Record<TxnError['reason'], (index: number, txn: Txn) => N
 export const resultOfVerdict = (txn: Txn, verdict: TxnVerdict): TxnResult | NodeError => {
   if (isTxnError(verdict)) return ERRORS[verdict.reason](verdict.index, txn);
   if (verdict.ok || verdict.reason !== 'check' || verdict.index < txn.checks.length) return verdict;
-  const [at, puts] = [verdict.index - txn.checks.length, writesToCheck(txn)];
+  const at = verdict.index - txn.checks.length;
+  const puts = writesToCheck(txn);
   if (at < puts.length) return { ...verdict, reason: 'absent', index: puts[at]! };
   return { ...verdict, reason: 'changed', index: at - puts.length };
 };

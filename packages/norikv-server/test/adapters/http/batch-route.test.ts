@@ -20,6 +20,7 @@ const post = async (body: unknown, search = '', headers: Record<string, string> 
   return { status: response.status, answer: JSON.parse(await response.text()) as unknown };
 };
 
+const INDEPENDENT = '?atomic=false';
 const version = (index: number) => ({ term: 1, index });
 
 test('each result equals the response of the single request, in order', async () => {
@@ -28,7 +29,7 @@ test('each result equals the response of the single request, in order', async ()
     { op: 'put', keyBase64: '/w==', valueBase64: 'AP8', ttlMs: 5000 },
     { op: 'get', key: 'none' },
     { op: 'delete', key: 'none' },
-  ]);
+  ], INDEPENDENT);
   expect(status).toBe(200);
   expect(answer).toEqual([
     { status: 200, version: version(1) },
@@ -58,33 +59,33 @@ test('operations on one key run in order', async () => {
     { op: 'put', key: 'a', value: '2' },
     { op: 'delete', key: 'a' },
     { op: 'get', key: 'a' },
-  ]);
+  ], INDEPENDENT);
   expect(answer).toMatchObject([{ status: 200 }, { value: '1' }, {}, { deleted: true }, { status: 404 }]);
 });
 
-test('a failed condition affects only its own operation', async () => {
+test('a failed independent operation fails the request, but not the others', async () => {
   await post([{ op: 'put', key: 'a', value: '1' }]);
   const { status, answer } = await post([
     { op: 'put', key: 'a', value: '2', ifAbsent: true },
     { op: 'put', key: 'a', value: '2', if_version: '1.7' },
     { op: 'put', key: 'a', value: '2', ifVersion: version(1) },
-  ]);
-  expect(status).toBe(200);
-  expect(answer).toMatchObject([
+  ], INDEPENDENT);
+  expect([status, answer.code, answer.message]).toEqual([409, 'ALREADY_EXISTS', expect.stringMatching(/^2 of 3/)]);
+  expect(answer.results).toMatchObject([
     { status: 409, code: 'ALREADY_EXISTS', current: version(1) },
     { status: 412, code: 'VERSION_MISMATCH', current: version(1) },
     { status: 200, version: version(2) },
   ]);
 });
 
-describe('an atomic batch', () => {
+describe('a batch with writes', () => {
   test('is one write', async () => {
     const batch = [
       { op: 'put', key: '{a}1', value: '1' },
       { op: 'put', key: '{a}2', value: '2' },
       { op: 'delete', key: '{a}3' },
     ];
-    const { answer } = await post(batch, '?atomic=true');
+    const { answer } = await post(batch);
     expect(server.node.writes).toHaveLength(1);
     expect(answer).toMatchObject([
       { status: 200, version: version(1) },
@@ -100,14 +101,14 @@ describe('an atomic batch', () => {
       { op: 'put', key: '{a}2', value: '2' },
       { op: 'put', key: '{a}1', value: '2', ifAbsent: true },
     ];
-    expect(await post(batch, '?atomic=true')).toMatchObject({ status: 409, answer: { code: 'ALREADY_EXISTS' } });
+    expect(await post(batch)).toMatchObject({ status: 409, answer: { code: 'ALREADY_EXISTS' } });
     expect((await post([{ op: 'get', key: '{a}2' }])).answer).toMatchObject([{ status: 404 }]);
   });
 
   test('may contain only writes', async () => {
-    expect(await post([{ op: 'get', key: 'a' }], '?atomic=true')).toMatchObject({
+    expect(await post([{ op: 'get', key: 'a' }, { op: 'delete', key: 'a' }])).toMatchObject({
       status: 400,
-      answer: { message: 'Operation 0 is a get: an atomic batch may contain only writes' },
+      answer: { message: expect.stringMatching(/^Operation 0 is a get.*atomic=false/) },
     });
     expect((await post([], '?atomic=true')).answer).toEqual([]);
   });
@@ -123,15 +124,16 @@ test.each([
   ['', /The body is not JSON: it is empty/],
   ['[{"op":"get",}]', /The body is not JSON: .*JSON/],
   ['key=value', /The body is not JSON/],
+  ['[{"op":"put","key":secret}]', /^The body is not JSON: Unexpected token 's'$/],
   [Uint8Array.of(0x22, 0xff, 0x22), /The body is not UTF-8; .*send binary data as keyBase64/],
   [new Uint8Array(Buffer.from('\ufeff[]', 'utf16le')), /not UTF-8; encode text as UTF-8/],
-  [{ op: 'get', key: 'a' }, /The body is {"op":"get","key":"a"}: must be an array of operations/],
-  [['a'], /Operation 0: "a" must be an object, such as/],
+  [{ op: 'get', key: 'a' }, /The body is an object: must be an array of operations/],
+  [['a'], /Operation 0: a string must be an object, such as/],
   [[{ key: 'a' }], /Operation 0: op is missing: allowed are get, put, delete/],
   [[{ op: 'set', key: 'a' }], /Operation 0: op is 'set': allowed are get, put, delete/],
   [[{ op: 'get', key: 'a' }, { op: 'get' }], /Operation 1: key or keyBase64 is required/],
   [[{ op: 'put', key: 'a' }], /value or valueBase64 is required/],
-  [[{ op: 'put', key: 'a', value: { b: 1 } }], /value is {"b":1}: must be a string/],
+  [[{ op: 'put', key: 'a', value: { b: 1 } }], /value is an object: must be a string/],
   [[{ op: 'put', key: 'a', value: 'b', ttl: 5 }], /unknown field 'ttl' of a put: allowed are op, key, .*ttlMs/],
   [[{ op: 'put', key: 'a', value: 'b', ttlMs: 0 }], /ttl_ms is '0': must be an integer from 1/],
   [[{ op: 'put', key: 'a', value: 'b', ttlMs: 5, ttl_ms: 5 }], /'ttlMs' is given twice/],
@@ -140,8 +142,8 @@ test.each([
   ['[{"op":"delete","key":"a","if_version":2.3}]', /ifVersion is a number/],
   [[{ op: 'put', key: 'a', value: 'b', ttlMs: 5, keepTtl: true }], /mutually exclusive/],
   [[{ op: 'put', key: 'a', value: 'b', ifVersion: null }], /ifVersion is null: must be/],
-  [[{ op: 'get', keyBase64: '$' }], /keyBase64 is "\$": must be base64/],
-  [[{ op: 'get', key: '\ud800' }], /key is "\\ud800": must be a string/],
+  [[{ op: 'get', keyBase64: '$' }], /keyBase64 must be a string of base64/],
+  [[{ op: 'get', key: '\ud800' }], /key has a lone surrogate: must be a string/],
   [[{ op: 'get', key: 'a', keyBase64: 'YQ==' }], /mutually exclusive/],
   [Array.from({ length: 4097 }, () => ({})), /The batch has 4097 operations: the limit is 4096/],
 ])('%j is rejected as a whole, with the cause', async (body, expected) => {
@@ -180,7 +182,7 @@ test.each(
 test('any error message is bounded, and keeps its start and its end', async () => {
   server.node.failure = new NodeError('UNAVAILABLE', `Node ${'😀'.repeat(100_000)} is down.`);
   const { answer } = await post([{ op: 'get', key: 'a' }]);
-  expect(answer).toMatchObject([{ message: expect.stringMatching(/^Node 😀{400,500}…😀{400,500} is down\.$/u) }]);
+  expect(answer.results).toMatchObject([{ message: expect.stringMatching(/^Node 😀{400,500}…😀{400,500} is down\.$/u) }]);
 });
 
 test('rejects a wrong content type, compression or excessive length without reading the body', async () => {
@@ -200,20 +202,20 @@ test('fails the values that exceed the response limit and returns the others', a
   await post([{ op: 'put', key: 'a', value }]);
   await post([{ op: 'put', key: 'b', value: '' }]);
   const { answer } = await post(['a', 'a', 'a', 'a', 'a', 'b'].map((key) => ({ op: 'get', key })));
-  const statuses = (answer as { status: number }[]).map(({ status }) => status);
+  const statuses = answer.results.map(({ status }) => status);
   expect(statuses).toEqual([200, 200, 200, 200, 429, 200]);
 });
 
 test('reports node errors per operation, and cancels the writes of a client that disconnects', async () => {
   server.node.failure = new NodeError('UNAVAILABLE', 'No leader', { retryAfterMs: 5 });
-  expect((await post([{ op: 'get', key: 'a' }])).answer).toEqual([
+  expect((await post([{ op: 'get', key: 'a' }])).answer.results).toEqual([
     { status: 503, code: 'UNAVAILABLE', message: 'No leader', retryAfterMs: 5 },
   ]);
   server.node.holding = true;
   const controller = new AbortController();
   const batch = Array.from({ length: 100 }, (_, i) => ({ op: 'put', key: `k${i}`, value: '' }));
   const sent = { method: 'POST', body: JSON.stringify(batch), signal: controller.signal };
-  const gone = fetch(`${server.url}/kv/`, sent);
+  const gone = fetch(`${server.url}/kv/${INDEPENDENT}`, sent);
   await until(() => server.node.heldWrites === 100);
   controller.abort();
   await expect(gone).rejects.toThrow();

@@ -44,6 +44,18 @@ const exported = async (entries: readonly ScanEntry[]): Promise<string> => {
   return text;
 };
 
+test('an export that is cut at any byte is refused, unless a part is asked for', async () => {
+  const entries = ['a', 'b', 'c'].map((key) => ({ key: Buffer.from(key), value: Buffer.from('1'), version: { term: 1, index: 1 } }));
+  const text = await exported(entries);
+  for (let length = 0; length < text.trimEnd().length; length++)
+    expect(await outcomeOf([Buffer.from(text.slice(0, length))]), `${length}`).toEqual(expect.any(String));
+  const part = [Buffer.from(text.slice(0, text.indexOf('\n')))];
+  expect(await outcomeOf(part)).toContain('--partial');
+  expect((await Array.fromAsync(readRows(part, NOW_MS, { isPartial: true }))).flat()).toHaveLength(1);
+  expect(await read([Buffer.from(text + (await exported([])) + text)])).toHaveLength(6);
+  expect(await read([Buffer.from(await exported([]))])).toEqual([]);
+});
+
 const contentOf = (rows: readonly (ImportRow | ScanEntry)[]): string[] =>
   rows.map(({ key, value, expiresAtMs }) =>
     [Buffer.from(key).toString('hex'), Buffer.from(value).toString('hex'), expiresAtMs].join(),

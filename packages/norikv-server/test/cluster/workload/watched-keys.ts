@@ -36,7 +36,7 @@ export class WatchedKeys extends SdkPart implements Part {
   }
 
   async #watch(started: () => void): Promise<never> {
-    const options = { prefix: this.#prefix, expiries: true, progressIntervalMs: 1000 };
+    const options = { prefix: this.#prefix, progressIntervalMs: 1000 };
     for (let cursor: string | undefined; ; await sleep(250)) {
       try {
         for await (const batch of this.db.watch({ ...options, cursor })) {
@@ -55,7 +55,8 @@ export class WatchedKeys extends SdkPart implements Part {
   }
 
   #apply(change): void {
-    const { kind, version } = change;
+    const { version } = change;
+    const kind = change.expired ? 'expire' : change.kind;
     const key = textOf(change.key);
     const event = `${kind} ${key} ${textOfVersion(version)}`;
     const before = this.#state.get(key);

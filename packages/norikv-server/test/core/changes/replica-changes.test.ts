@@ -16,7 +16,7 @@ const RECREATE = batchOf(putOf('a', 'rejected', { ifAbsent: true }));
 let group: RecordedGroup;
 afterEach(() => group.close());
 
-const barrier = () => group.complete(group.history.barrier(GROUP, NEVER));
+const barrier = async () => (await group.complete(group.history.barrier(GROUP, NEVER))).position;
 const flush = () => group.complete(group.fixture.store.storage.flush());
 const records = async (): Promise<number[]> => [...(await group.effects.read(GROUP, 0, 2 ** 40)).keys()];
 

@@ -259,7 +259,7 @@ describe('a locked key', () => {
     for (const read of [page, barrier]) expect(await isPending(read)).toBe(true);
     await end(true);
     expect(text((await page).entries[0].key)).toBe(keys[2]);
-    expect((await barrier).index).toBeGreaterThan(vote.index);
+    expect((await barrier).position.index).toBeGreaterThan(vote.index);
   });
 
   test('delays the confirmation of a watch, also while another watch polls its group', async () => {
@@ -652,7 +652,7 @@ describe('a shared lock', () => {
     const barrier = store.history.barrier(groupOf(A), Infinity);
     expect(await isPending(barrier)).toBe(true);
     await end(true);
-    expect((await barrier).index).toBeGreaterThan(vote.index);
+    expect((await barrier).position.index).toBeGreaterThan(vote.index);
   });
 
   test.each(['flush', 'crash', 'repair'])('survives a %s with all its lockers', async (event) => {

@@ -38,7 +38,7 @@ test('a stream fails with COMPACTED if the last replica that might have its hist
   const stream = new ChangeStream(
     context,
     { onWake: () => {} },
-    { ranges: NO_RANGES, expiries: false, groups: [group] },
+    { ranges: NO_RANGES, groups: [group] },
     [position],
   );
   for (let round = 0; round < 10 && stream.error === undefined; round++) {

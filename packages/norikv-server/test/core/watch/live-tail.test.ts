@@ -15,7 +15,7 @@ test('the tail advances while watches come and go faster than its leader respond
   };
   const locator = { onChange() {}, note() {}, leaderOf: () => ({ nodeId: 'leader' }) };
   const tail = new LiveTail({ read, locate: async () => [group], membersOf: () => ['leader'] }, locator, clock);
-  const subscriber = (key) => ({ ranges: new KeyRanges([key], []), expiries: false, groups: [group], wake() {} });
+  const subscriber = (key) => ({ ranges: new KeyRanges([key], []), groups: [group], wake() {} });
   tail.subscribe(subscriber('steady'));
   tail.follow(group, { term: 1, index: 0 }, { index: 0, asOfMs: 0, areExpiriesLate: false });
   for (let i = 1; i <= 30; i++) {
@@ -43,7 +43,7 @@ test('a response to an earlier filter serves the earlier subscribers, and wakes 
   const tail = new LiveTail({ read, locate: async () => [group], membersOf: () => ['leader'] }, locator, clock);
   const woken = [];
   const [early, late] = ['early', 'late'].map((key) => ({
-    ...{ ranges: new KeyRanges([key], []), expiries: false, groups: [group] },
+    ...{ ranges: new KeyRanges([key], []), groups: [group] },
     wake: () => woken.push(key),
   }));
   tail.subscribe(early);

@@ -81,15 +81,13 @@ test('requests and results have the documented bytes', () => {
   const timedResult = encodeGroupChanges([{ group, status: 'missing', position: timed, appliedIndex: 8, entries }]);
   expect([...timedResult]).toEqual([...encoded, 11, 0]);
 
-  const withExpiries = encodeChangesRequest({ ...read, expiries: true });
-  expect([...withExpiries].slice(-4)).toEqual([3, 7, 4, 5]);
-  expect(decodeChangesRequest(withExpiries)).toMatchObject({ expiries: true });
   // The flags follow the times, which are then sent even if they are unknown.
-  for (const [byte, isCurrent, areExpiriesLate] of [
-    [1, true, false],
-    [2, false, true],
+  for (const [byte, isCurrent, areExpiriesLate, hasUnresolvedParts] of [
+    [1, true, false, false],
+    [2, false, true, false],
+    [4, false, false, true],
   ] as const) {
-    const flags = { isCurrent, areExpiriesLate };
+    const flags = { isCurrent, areExpiriesLate, hasUnresolvedParts };
     const flagged = encodeGroupChanges([{ group, status: 'missing', position, appliedIndex: 8, entries, ...flags }]);
     expect([...flagged]).toEqual([...encoded, 0, 0, byte]);
     expect(decodeGroupChanges(flagged)).toMatchObject([flags]);

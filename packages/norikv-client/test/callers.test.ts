@@ -99,10 +99,9 @@ test('enqueuing one result in a byte stream does not detach the others', async (
   expect(await new Response(stream).text()).toBe(keys.map((key) => key.repeat(100)).join('') + entries);
 });
 
-test('a lone surrogate is stored as U+FFFD in a value and rejected in a key', async () => {
+test('a lone surrogate is rejected in a value and in a key', async () => {
   const client = await connect(await startNode());
-  await client.put('k', 'smile 😀'.slice(0, -1));
-  expect(text((await client.get('k'))?.value)).toBe('smile \ufffd');
+  expect((await failure(client.put('k', 'smile 😀'.slice(0, -1)))).message).toMatch(/^value contains a lone surrogate/);
   expect((await failure(client.put('😀'.slice(1), 'x'))).message).toMatch(/^key contains a lone surrogate/);
 });
 

@@ -25,7 +25,7 @@ describe('reading', () => {
   ])('%s', (text, value) => expect(decode(text)).toEqual(value));
 
   test.each(['{12345678901234567891:1}', '012345678901234567891', '[12345678901234567891', ''])('refuses %j', (text) =>
-    expect(() => decode(text)).toThrow('not valid JSON at key "k"'),
+    expect(() => decode(text)).toThrow('not valid JSON'),
   );
 
   test('keeps __proto__ as a field', () => {
@@ -104,7 +104,7 @@ describe('writing', () => {
     ['of type Array Iterator', [1].values()],
     ['of type URLSearchParams', new URLSearchParams('a=1')],
   ])('refuses %s at any depth', (what, value) => {
-    expect(() => encode(value)).toThrow(`key "k" has no JSON form ($ is ${what}`);
+    expect(() => encode(value)).toThrow(`has no JSON form ($ is ${what}`);
     expect(() => encode({ items: [0, { 'a b': value }] })).toThrow(`($.items[1]["a b"] is ${what}`);
   });
 

@@ -26,16 +26,20 @@ test('serves the former keys during a reload, and then swaps them at once', asyn
   expect(map.get('y')).toStrictEqual({ value: utf8('value of y'), version: VERSION });
   map.close();
   await client.advance();
-  expect([map.stale, map.size, seen.length, client.clock.pending]).toEqual([true, 2, 3, 0]);
+  expect([map.stale, seen.length, client.clock.pending]).toEqual([true, 3, 0]);
+  expect(() => map.size).toThrow('was closed');
 });
 
-test('a permanent error leaves it stale, and is reported', async () => {
+test('a permanent error is reported once, and every read then throws it', async () => {
   const onError = vi.fn();
   const { client, map, seen } = await open([change('put', 'a')], { onError });
   await client.fail('PERMISSION_DENIED');
   expect(map.error).toMatchObject({ code: 'PERMISSION_DENIED' });
   expect(onError.mock.calls).toEqual([[map.error]]);
-  expect([seen, client.clock.pending]).toEqual([['a stale'], 0]);
+  expect([map.stale, seen, client.clock.pending]).toEqual([true, [], 0]);
+  for (const read of ['get', 'has', 'keys', 'values', 'entries', 'forEach', Symbol.iterator])
+    expect(() => map[read]('a')).toThrow(map.error);
+  expect(() => map.size).toThrow(map.error);
 });
 
 test('warns about an exception in onChange and about keys that are not UTF-8, and continues', async () => {

@@ -149,13 +149,13 @@ describe('a scan', () => {
     expect(pages().at(-1)).toMatchObject({ view });
   });
 
-  test.each(['COMPACTED', 'UNAVAILABLE', 'DEADLINE_EXCEEDED'] as const)('names its last key after %s', async (code) => {
+  test.each(['COMPACTED', 'UNAVAILABLE', 'DEADLINE_EXCEEDED'] as const)('has its last key after %s', async (code) => {
     const { db, pages, closes, lose } = start();
     lose(code);
     const keys: string[] = [];
     await expect(keysOf(db.scan(), keys)).rejects.toMatchObject({
       code,
-      message: expect.stringMatching(/after key "c".*snapshot: false.*scripted/),
+      message: expect.stringMatching(/after details.lastKey.*snapshot: false.*scripted/),
       details: { lastKey: utf8('c') },
     });
     expect([keys.join(''), pages().map(({ timeoutMs }) => timeoutMs), closes()]).toEqual(['abc', [10_000, 10_000], 1]);

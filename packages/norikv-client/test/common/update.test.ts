@@ -16,7 +16,7 @@ test('a key that is deleted during the function is read again as absent', async 
   const { db, puts } = await start();
   await db.put('n', '7');
   const deleting = async (entry: GetResult | undefined) => {
-    await db.delete('n');
+    await db.outside(() => db.delete('n'));
     return increment(entry);
   };
   expect(text((await db.update('n', deleting, { ttlMs: 5000 })).value)).toBe('1');

@@ -182,7 +182,8 @@ describe('transact', () => {
     const work = vi.fn(never).mockImplementationOnce(async (tx) => tx.putJson('n', await tx.count({ prefix: 'p' })));
     expect(await settled(db.transact(work, { timeoutMs: 100 }), 100)).toMatchObject({
       code: 'DEADLINE_EXCEEDED',
-      message: expect.stringMatching(/prefix "p".* limit of 10 s/),
+      message: expect.stringMatching(/limit of 10 s/),
+      details: { key: 'p' },
     });
   });
 
@@ -241,7 +242,7 @@ describe('transact', () => {
     const call = db.transact(async (tx) => tx.putJson('b', await tx.getJson('busy')), { timeoutMs: 1000 });
     expect(await settled(call, 2000)).toMatchObject({
       code: 'DEADLINE_EXCEEDED',
-      message: expect.stringContaining('key "busy"'),
+      details: { key: 'busy' },
     });
     expect(commits()).toHaveLength(2);
   });

@@ -30,7 +30,7 @@ test('each operation of a batch gets its own result', async () => {
   const { web, db } = await start();
   const { version: current } = await db.put('k12', 'old');
   const results = await Promise.allSettled(createAll(db));
-  const reason = { code: 'ALREADY_EXISTS', details: { current }, message: expect.stringContaining('k12') };
+  const reason = { code: 'ALREADY_EXISTS', details: { current, key: 'k12' } };
   expect(results[12]).toMatchObject({ reason });
   const entries = await Promise.all([...KEYS, 'absent'].map((key) => db.get(key, { as: 'text' })));
   expect(entries).toEqual([
@@ -96,11 +96,11 @@ test('a failed row keeps the deadline and the signal of its operation', async ()
   expect(await codesOf(KEYS.map((key) => db.get(key, { signal })))).toEqual(KEYS.map(() => 'CANCELLED'));
 });
 
-test('a batch that fails names the key of each operation', async () => {
+test('a batch that fails has the key of each operation', async () => {
   const { web, db } = await start();
   web.on = silence;
   const results = await settled(Promise.allSettled(createAll(db, { timeoutMs: 50 })));
-  const reasonOf = (key: string) => ({ code: 'OUTCOME_UNKNOWN', message: expect.stringMatching(`Key: .?${key}\\b`) });
+  const reasonOf = (key: string) => ({ code: 'OUTCOME_UNKNOWN', details: { key } });
   expect(results).toMatchObject(KEYS.map((key) => ({ reason: reasonOf(key) })));
 });
 

@@ -114,7 +114,11 @@ const KINDS = {
       // Three suffice only if all five vote.
       await start([3, 4, 5]);
       expect(withoutMore(await run('export'))).toBe(read('export'));
-      expect(withoutMore(await run('export --from backups')).split('\n').sort()).toEqual(read('export').split('\n').sort());
+      expect(
+        withoutMore(await run('export --from backups'))
+          .split('\n')
+          .sort(),
+      ).toEqual(read('export').split('\n').sort());
       expect(await run('user list')).toContain('shop');
       const db = await cluster.client({ timeoutMs: 60_000 });
       const counts = [];

@@ -146,7 +146,6 @@ test.each([
   expect(await piped(['txn', JSON.stringify({ reads: [key] })])).toBe(`read\t${columns}\n`);
 });
 
-
 test('commands print through output.ts, unless they escape their text themselves', () => {
   const dir = new URL('../../src/cli/', import.meta.url);
   const writers = readdirSync(dir, { recursive: true, encoding: 'utf8' }).filter(

@@ -399,8 +399,11 @@ describe('scan and export', () => {
     const { child, ended } = await stalled('export');
     await send('DELETE', `/view?view=${lastScannedView()}`);
     const input = Buffer.from(await text(child.stdout));
-    expect(await ended).toEqual([9, expect.stringMatching(/COMPACTED: .*with --after \S+ --no-snapshot\..*The export is incomplete/)]);
+    expect(await ended).toEqual([
+      9,
+      expect.stringMatching(/COMPACTED: .*with --after \S+ --no-snapshot\..*The export is incomplete/),
+    ]);
     const { code, stderr } = await norikv(['import', '-', '--endpoints', node.rpcAddress], { input });
-    expect([code, stderr]).toEqual([1, expect.stringContaining('the export that wrote this input has failed')]);
+    expect([code, stderr]).toEqual([1, expect.stringContaining('only a part of an export')]);
   });
 });

@@ -18,7 +18,11 @@ const readUntil = async (node, cursor, last?) => {
   await using client = await NoriClient.connect({ endpoints: node.rpc, timeoutMs: 60_000 });
   const changes = [];
   for await (const batch of client.watch({ prefix: EXPIRY_PREFIX, cursor })) {
-    changes.push(...batch.changes.map(({ kind, expired, key }) => `${expired ? 'expire' : kind} ${Buffer.from(key).subarray(EXPIRY_PREFIX.length)}`));
+    changes.push(
+      ...batch.changes.map(
+        ({ kind, expired, key }) => `${expired ? 'expire' : kind} ${Buffer.from(key).subarray(EXPIRY_PREFIX.length)}`,
+      ),
+    );
     if (last === undefined || changes.includes(last)) return { cursor: batch.cursor, changes };
   }
 };

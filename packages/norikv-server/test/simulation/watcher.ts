@@ -61,13 +61,7 @@ export class Watcher {
   #initial: boolean;
   #open: OpenWatch | undefined;
 
-  constructor(
-    sim: Simulation,
-    log: AppliedLog,
-    caller: Source,
-    rng: Rng,
-    ranges: Ranges = pickRanges(sim, rng),
-  ) {
+  constructor(sim: Simulation, log: AppliedLog, caller: Source, rng: Rng, ranges: Ranges = pickRanges(sim, rng)) {
     this.#sim = sim;
     this.#log = log;
     this.#caller = caller;

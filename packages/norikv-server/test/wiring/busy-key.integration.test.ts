@@ -225,7 +225,9 @@ describe.each(['spread', 'auto'])('with leader-placement %s', (placement) => {
     const [key, other] = [keyIn(1, 'ticket:'), keyIn(1, 'config:')];
     const { cursor } = (await syncedWatcher(cluster, 'n1', { keys: [key, other] })).batches[0];
     const finish = await hold(key);
-    const watchers = [{ cursor }, { initial: true }, {}].map((start) => new Watcher(cluster, 'n1', { keys: [key, other], ...start }));
+    const watchers = [{ cursor }, { initial: true }, {}].map(
+      (start) => new Watcher(cluster, 'n1', { keys: [key, other], ...start }),
+    );
     await pass(1500);
     await cluster.settle(run({ writes: [putOf(other, 'meanwhile')] }));
     await pass(500);

@@ -24,12 +24,15 @@ const INDEPENDENT = '?atomic=false';
 const version = (index: number) => ({ term: 1, index });
 
 test('each result equals the response of the single request, in order', async () => {
-  const { status, answer } = await post([
-    { op: 'put', key: 'a', value: 'ü' },
-    { op: 'put', keyBase64: '/w==', valueBase64: 'AP8', ttlMs: 5000 },
-    { op: 'get', key: 'none' },
-    { op: 'delete', key: 'none' },
-  ], INDEPENDENT);
+  const { status, answer } = await post(
+    [
+      { op: 'put', key: 'a', value: 'ü' },
+      { op: 'put', keyBase64: '/w==', valueBase64: 'AP8', ttlMs: 5000 },
+      { op: 'get', key: 'none' },
+      { op: 'delete', key: 'none' },
+    ],
+    INDEPENDENT,
+  );
   expect(status).toBe(200);
   expect(answer).toEqual([
     { status: 200, version: version(1) },
@@ -53,23 +56,29 @@ test('each result equals the response of the single request, in order', async ()
 });
 
 test('operations on one key run in order', async () => {
-  const { answer } = await post([
-    { op: 'put', key: 'a', value: '1' },
-    { op: 'get', key: 'a' },
-    { op: 'put', key: 'a', value: '2' },
-    { op: 'delete', key: 'a' },
-    { op: 'get', key: 'a' },
-  ], INDEPENDENT);
+  const { answer } = await post(
+    [
+      { op: 'put', key: 'a', value: '1' },
+      { op: 'get', key: 'a' },
+      { op: 'put', key: 'a', value: '2' },
+      { op: 'delete', key: 'a' },
+      { op: 'get', key: 'a' },
+    ],
+    INDEPENDENT,
+  );
   expect(answer).toMatchObject([{ status: 200 }, { value: '1' }, {}, { deleted: true }, { status: 404 }]);
 });
 
 test('a failed independent operation fails the request, but not the others', async () => {
   await post([{ op: 'put', key: 'a', value: '1' }]);
-  const { status, answer } = await post([
-    { op: 'put', key: 'a', value: '2', ifAbsent: true },
-    { op: 'put', key: 'a', value: '2', if_version: '1.7' },
-    { op: 'put', key: 'a', value: '2', ifVersion: version(1) },
-  ], INDEPENDENT);
+  const { status, answer } = await post(
+    [
+      { op: 'put', key: 'a', value: '2', ifAbsent: true },
+      { op: 'put', key: 'a', value: '2', if_version: '1.7' },
+      { op: 'put', key: 'a', value: '2', ifVersion: version(1) },
+    ],
+    INDEPENDENT,
+  );
   expect([status, answer.code, answer.message]).toEqual([409, 'ALREADY_EXISTS', expect.stringMatching(/^2 of 3/)]);
   expect(answer.results).toMatchObject([
     { status: 409, code: 'ALREADY_EXISTS', current: version(1) },
@@ -106,7 +115,12 @@ describe('a batch with writes', () => {
   });
 
   test('may contain only writes', async () => {
-    expect(await post([{ op: 'get', key: 'a' }, { op: 'delete', key: 'a' }])).toMatchObject({
+    expect(
+      await post([
+        { op: 'get', key: 'a' },
+        { op: 'delete', key: 'a' },
+      ]),
+    ).toMatchObject({
       status: 400,
       answer: { message: expect.stringMatching(/^Operation 0 is a get.*atomic=false/) },
     });
@@ -182,7 +196,9 @@ test.each(
 test('any error message is bounded, and keeps its start and its end', async () => {
   server.node.failure = new NodeError('UNAVAILABLE', `Node ${'😀'.repeat(100_000)} is down.`);
   const { answer } = await post([{ op: 'get', key: 'a' }]);
-  expect(answer.results).toMatchObject([{ message: expect.stringMatching(/^Node 😀{400,500}…😀{400,500} is down\.$/u) }]);
+  expect(answer.results).toMatchObject([
+    { message: expect.stringMatching(/^Node 😀{400,500}…😀{400,500} is down\.$/u) },
+  ]);
 });
 
 test('rejects a wrong content type, compression or excessive length without reading the body', async () => {

@@ -67,8 +67,7 @@ test('sends batches as events, idle progress as comments, and a late failure as 
 
 test('GET and POST give the same query, and Last-Event-ID overrides the cursor', async () => {
   server = await startHttpPort();
-  const search =
-    '?key=a+b&key=%FF&prefix=p&initial=true&partial=true&cursor=old&progress_interval_ms=200';
+  const search = '?key=a+b&key=%FF&prefix=p&initial=true&partial=true&cursor=old&progress_interval_ms=200';
   const body =
     '{"keys":["a b",{"keyBase64":"/w=="}],"prefixes":["p"],"initial":true,"expiries":true,"partial":true,"cursor":"old","progressIntervalMs":200}';
   const keys = [Uint8Array.of(97, 32, 98), Uint8Array.of(0xff)];

@@ -45,7 +45,11 @@ const exported = async (entries: readonly ScanEntry[]): Promise<string> => {
 };
 
 test('an export that is cut at any byte is refused, unless a part is asked for', async () => {
-  const entries = ['a', 'b', 'c'].map((key) => ({ key: Buffer.from(key), value: Buffer.from('1'), version: { term: 1, index: 1 } }));
+  const entries = ['a', 'b', 'c'].map((key) => ({
+    key: Buffer.from(key),
+    value: Buffer.from('1'),
+    version: { term: 1, index: 1 },
+  }));
   const text = await exported(entries);
   for (let length = 0; length < text.trimEnd().length; length++)
     expect(await outcomeOf([Buffer.from(text.slice(0, length))]), `${length}`).toEqual(expect.any(String));
@@ -92,7 +96,7 @@ const LAYOUTS: readonly ((lines: readonly string[]) => string)[] = [
 
 /** An export as a person might have saved it. */
 const randomFile = async (rng: Rng, entries: readonly ScanEntry[]): Promise<Buffer> => {
-  const lines = (await exported(entries)).split('\n').slice(0, -1);
+  const lines = (await exported(entries)).split('\n').filter(Boolean);
   const text = rng
     .pick(LAYOUTS)(lines)
     .replaceAll('\n', rng.pick(['\n', '\r\n', '\r']));

@@ -35,12 +35,7 @@ test('a stream fails with COMPACTED if the last replica that might have its hist
     budget: new ResponseBudget(clock, 128 * 2 ** 20),
     clock,
   };
-  const stream = new ChangeStream(
-    context,
-    { onWake: () => {} },
-    { ranges: NO_RANGES, groups: [group] },
-    [position],
-  );
+  const stream = new ChangeStream(context, { onWake: () => {} }, { ranges: NO_RANGES, groups: [group] }, [position]);
   for (let round = 0; round < 10 && stream.error === undefined; round++) {
     stream.take();
     await clock.advanceAsync(200);

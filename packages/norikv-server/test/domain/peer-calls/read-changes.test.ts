@@ -62,7 +62,7 @@ test('requests and results have the documented bytes', () => {
     ranges: new KeyRanges(['b'], ['c']),
     groups,
   } as const;
-  expect([...encodeChangesRequest(read)]).toEqual([2, 1, 97, 6, 7, 1, 1, 98, 1, 1, 99, 1, 3, 3, 4, 5]);
+  expect([...encodeChangesRequest(read)]).toEqual([2, 1, 97, 6, 7, 1, 1, 98, 1, 1, 99, 1, 3, 7, 4, 5]);
   const touch = {
     kind: 'touch',
     key: Uint8Array.of(98),

@@ -24,7 +24,7 @@ THREADS = 64
 WAITING_OPS = ("watchNext", "lock", "lockLost")
 """These may never end, so they occupy no pooled thread and do not delay the exit."""
 OUTPUT = threading.Lock()
-DRIVER_FIELDS = ("action", "catch", "client", "fail", "json", "name", "op", "outside", "try", "type", "versionsOf")
+DRIVER_FIELDS = ("action", "catch", "direct", "fail", "json", "name", "op", "outside", "try", "type", "versionsOf")
 
 
 def encode(value: bytes) -> str:
@@ -83,11 +83,11 @@ def invoke(db: Any, op: str, request: Request) -> Any:
         if "outside" in request:
             with db.outside():
                 await execute(db, request["outside"])
-        if "client" in request:
-            await execute(db, request["client"])
+        if "direct" in request:
+            await execute(db, request["direct"])
         return increment(entry)
 
-    if op == "update" and request.keys() & {"outside", "client"}:
+    if op == "update" and request.keys() & {"outside", "direct"}:
         return db.update(function=lambda entry: adapted(db, increment_after_call(entry)), **arguments(request))
     if op in JSON_OPS:
         return adapted(db, JSON_OPS[op](db, **arguments(request | {"timeoutMs": None})))

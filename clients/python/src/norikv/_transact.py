@@ -188,8 +188,8 @@ class Run(Notifier):
         self._fetching = threading.Lock()
         self._wanted: dict[bytes, None] = {}
         self._reads: dict[bytes, Entry | None] = {}
-        self._ranges: list[tuple[Any, bytes | None, bytes]] = []
-        """What each page has covered, and the only key and the hint of its scan."""
+        self._ranges: list[tuple[Any, bytes]] = []
+        """What each page has covered, and the prefix or start of its scan."""
 
     def end(self) -> None:
         """From now on, a write of another thread is refused. It cannot slip in behind the commit."""
@@ -272,16 +272,16 @@ class Run(Notifier):
         return _RunPages(self, request, limit, self._scope)
 
     def page(self, request: Any) -> Plan[ScanPage]:
-        key, hint = _key_of(request), request.prefix or request.start
+        hint = request.prefix or request.start
         # A get of the key tells the node that a range of one key needs only one leader.
         opening = ([request.start], b"") if request.start and request.start == request.end else ([], hint)
-        with self._reading(), self._requesting(hint, key):
+        with self._reading(), self._requesting(hint, hint or None):
             yield from self._fetch(lambda: bool(self._view), opening)
             request.view, request.consistency = self._view, self._level or LINEARIZABLE
             page: ScanPage = yield from send(Scan(request), self._scope)
             if page.covered is None:
                 raise error("INTERNAL", "A node did not report the range of a page")
-            self._ranges.append((page.covered, key, hint))
+            self._ranges.append((page.covered, hint))
             return page
 
     def settle(self) -> Plan[None]:
@@ -312,7 +312,7 @@ class Run(Notifier):
     def _submit(self, read: list[Check], writes: list[Write]) -> Plan[None]:
         # The function's own checks are last: one that stems from an outdated read must cause a rerun, not an error.
         checks = [*read, *self.writes.checks, *(Check(key, present=True) for key in self.writes.touched)]
-        unchanged = [covered for covered, _, _ in self._ranges]
+        unchanged = [covered for covered, _ in self._ranges]
         try:
             row = ViewTxn(checks, (), writes, view=self._view, unchanged=unchanged, consistency=self._level)
             response = yield from send(row, self._scope)
@@ -327,8 +327,8 @@ class Run(Notifier):
         current, outcome = read_version(failure.current) if failure.HasField("current") else None, _NOT_APPLIED
         if failure.reason == failure.REASON_CHANGED:
             why = "The range or a leader has changed, or the run exceeded its limit of 10 s"
-            _, key, self.contended = self._ranges[failure.index]
-            return error("CONFLICT", f"Conflict on {'a key' if key else 'a scanned range'}: {why}", key=key)
+            _, self.contended = self._ranges[failure.index]
+            return error("CONFLICT", f"Conflict on a scanned range: {why}", key=self.contended or None)
         failed = (checks if failure.reason == failure.REASON_CHECK else writes)[failure.index].key
         if failure.reason == failure.REASON_CHECK and failure.index < read_count:
             self.contended = checks[failure.index].key
@@ -445,8 +445,3 @@ class _RunPages(Pages):
 def is_unseen(future: object) -> bool:
     """Whether nobody may have retrieved the exception of a future. Only those of asyncio have this private flag."""
     return getattr(future, "_log_traceback", True)
-
-
-def _key_of(request: Any) -> bytes | None:
-    """The key of a get with ``with_expiry``. Any other scan concerns a range."""
-    return request.end if request.end_inclusive else None

@@ -228,7 +228,10 @@ class NoriError(Exception):
     """A stable error code such as ``VERSION_MISMATCH``, the same in all SDKs."""
     message: str
     key: bytes | None
-    """The key that the error concerns, if there is exactly one. No message quotes a key or value."""
+    """The key that the error concerns, if there is exactly one, or the prefix or start of a range with a conflict.
+
+    No message quotes a key or value.
+    """
     current: Version | None
     """The key's current version if a condition failed. ``None`` if the key does not exist."""
     retry_after: float | None

@@ -95,19 +95,17 @@ const kindExpired = 4
 //	}
 //
 // Without Initial or Cursor, the watch starts at this call, which waits for a node: the loop gets every write that
-// follows the call, even if it begins later. Its first batch is then empty and not synced. No stream stays open
-// until the loop begins, and the loop also reports an error of the call.
+// follows the call, even if it begins later. Its first batch is then empty, and is not synced if the client has
+// written meanwhile. A watch without a loop closes its stream after 5 seconds. The loop reports an error of the call.
 //
 // The watch ends when the loop is left or after an error. The end of ctx is such an error. The first batch must arrive
 // within the client's timeout. Afterwards the watch reconnects without a time limit, and reports each interruption with
 // an empty batch that is not synced. A slow loop delays nothing else.
 func (c *Client) Watch(ctx context.Context, request WatchRequest) iter.Seq2[WatchBatch, error] {
 	message, err := request.encode()
-	var first *WatchBatch
+	var start *watchStart
 	if err = cmp.Or(c.checkCaller(ctx), err); err == nil && !message.Initial && message.Cursor == "" {
-		w := watcher{client: c.core, request: proto.CloneOf(message)}
-		w.yield = func(batch WatchBatch, _ error) bool { first = &batch; return false }
-		err = w.run(ctx)
+		start, err = c.startWatch(ctx, message)
 	}
 	return func(yield func(WatchBatch, error) bool) {
 		// The garbage collector must not close the client during a watch.
@@ -117,13 +115,8 @@ func (c *Client) Watch(ctx context.Context, request WatchRequest) iter.Seq2[Watc
 			return
 		}
 		w := watcher{client: c.core, request: proto.CloneOf(message), yield: yield}
-		if first != nil {
-			batch := *first
-			// Writes may have been acknowledged since the call.
-			batch.Synced = false
-			if w.last, w.isConnected = new(WatchBatch), true; !w.deliver(batch) {
-				return
-			}
+		if start != nil && !start.handOver(&w) {
+			return
 		}
 		if err := w.run(ctx); err != nil {
 			yield(WatchBatch{}, err)

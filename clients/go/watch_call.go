@@ -40,6 +40,11 @@ func (call *watchCall) open(cluster clusterID, request proto.Message) error {
 	return call.reader.peek()
 }
 
+// endWith makes ctx end the call, until stop is called.
+func (call *watchCall) endWith(ctx context.Context) (stop func() bool) {
+	return context.AfterFunc(ctx, func() { call.end(context.Cause(ctx)) })
+}
+
 // whenSettled returns a channel that is never ready if call is nil.
 func (call *watchCall) whenSettled() <-chan struct{} {
 	if call == nil {
@@ -74,7 +79,9 @@ func (w *watcher) connect(ctx context.Context) (*watchCall, *Error) {
 		return nil, failure
 	}
 	call := &watchCall{node: w.node, connection: connection, opened: make(chan struct{}), settled: make(chan struct{})}
-	call.ctx, call.end = context.WithCancelCause(ctx)
+	// A call may outlive the watcher that has opened it (watch_start.go).
+	call.ctx, call.end = context.WithCancelCause(context.WithoutCancel(ctx))
+	defer call.endWith(ctx)()
 	request, before := proto.Clone(w.request), connection.received.Load()
 	go func() {
 		call.err = call.open(cluster, request)

@@ -309,24 +309,34 @@ func TestAnExpiryIsAMarkedDelete(t *testing.T) {
 	})
 }
 
-func TestAWatchStartsAtItsCallAndHoldsNoStreamUntilItsLoop(t *testing.T) {
-	simulate(t, oneNode, func(w *network) {
-		db := w.connect()
-		var batches iter.Seq2[WatchBatch, error]
-		called := start(func() error { batches = db.Watch(w.Context(), WatchRequest{All: true}); return nil })
-		stream := w.nextWatch()
-		stream.send(`cursor: "start" synced: true`)
-		<-called
-		<-stream.Context().Done()
-		time.Sleep(time.Minute)
-		steps := w.follow(func() iter.Seq2[WatchBatch, error] { return batches })
-		w.wantBatch(steps, WatchBatch{Cursor: "start"})
-		if stream = w.nextWatch(); stream.request.Cursor != "start" || stream.request.Initial {
-			w.Errorf("the loop sent %v", stream.request)
-		}
-		stream.send(`cursor: "next" synced: true`)
-		w.wantBatch(steps, WatchBatch{Cursor: "next", Synced: true})
-	})
+func TestAWatchStartsAtItsCallAndALateLoopResumesThere(t *testing.T) {
+	for _, before := range []string{"nothing", "a write", "a pause"} {
+		simulate(t, oneNode, func(w *network) {
+			db := w.connect()
+			var batches iter.Seq2[WatchBatch, error]
+			called := start(func() error { batches = db.Watch(w.Context(), WatchRequest{All: true}); return nil })
+			stream := w.nextWatch()
+			stream.send(`cursor: "start" synced: true`)
+			<-called
+			if before == "a write" {
+				w.servePuts(db, 1)
+			} else if before == "a pause" {
+				<-stream.Context().Done()
+			}
+			steps := w.follow(func() iter.Seq2[WatchBatch, error] { return batches })
+			w.wantBatch(steps, WatchBatch{Cursor: "start", Synced: before == "nothing"})
+			if before != "nothing" {
+				<-stream.Context().Done()
+				if stream = w.nextWatch(); stream.request.Cursor != "start" || stream.request.Initial {
+					w.Errorf("the loop sent %v", stream.request)
+				}
+			}
+			stream.send(`cursor: "next" synced: true`)
+			w.wantBatch(steps, WatchBatch{Cursor: "next", Synced: true})
+			db.Close()
+			wantCode(w.T, (<-steps).err, ErrClientClosed)
+		})
+	}
 }
 
 func TestBufferedBatchesAreNotSyncedAfterAPauseOfTheConsumer(t *testing.T) {

@@ -51,6 +51,8 @@ type watcher struct {
 	yield   func(WatchBatch, error) bool
 	// node is the pipeline of the latest stream's endpoint.
 	node *pipeline
+	// start is set if the watcher only opens the stream, which it then leaves there.
+	start *watchStart
 	// slow is the call that stays open although its first response is late, or nil.
 	slow *watchCall
 	// firstBatch ends the watch unless a batch arrives in time.
@@ -136,6 +138,10 @@ func (w *watcher) stream(ctx context.Context) (failure *Error) {
 	if failure != nil {
 		return failure
 	}
+	defer call.endWith(ctx)()
+	if w.start != nil && call.err == nil {
+		return w.start.keep(call)
+	}
 	defer func() { call.close(failure) }()
 	if call.err != nil {
 		return w.failureOf(call, call.err)
@@ -152,7 +158,7 @@ func (w *watcher) stream(ctx context.Context) (failure *Error) {
 		response, err := call.reader.next()
 		timer.Stop()
 		// gRPC returns buffered responses even after a cancellation.
-		if err = cmp.Or(err, call.ctx.Err(), w.client.lifetime.Err()); err != nil {
+		if err = cmp.Or(err, ctx.Err(), call.ctx.Err(), w.client.lifetime.Err()); err != nil {
 			return w.failureOf(call, err)
 		}
 		batch, failure := batchOf(response)

@@ -177,10 +177,11 @@ final class WatchTest {
       check(!call.isDone(), "open waits");
       feed.send("start");
       call.join();
-      eventually("an unread watch holds no call", feed.stream()::isCancelled);
+      node.onRow = ScriptedNode.Row::succeed;
+      db.put("other", "");
       expect(opened.get(), "start", false);
       Feed resumed = node.nextFeed();
-      check(resumed.request().getCursor().equals("start"), "the first read resumes there");
+      check(resumed.request().getCursor().equals("start"), "a new call says whether it is synced");
       resumed.send("start");
       expect(opened.get(), "start", true);
       fails(Code.DEADLINE_EXCEEDED, db.withTimeout(Duration.ofMillis(20)).watch().key("key").open()::next);

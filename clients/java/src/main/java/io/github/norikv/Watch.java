@@ -172,24 +172,19 @@ public final class Watch {
   }
 
   /**
-   * Starts the watch. Without {@link #withInitial} or {@link #after}, it waits for the first batch, which is empty and
-   * not synced, so the watcher delivers every write that follows this call. Otherwise it does not block. Only the first
-   * batch has a deadline: the client's timeout. The watcher reports a failed start when it is read.
+   * Starts the watch. Without {@link #withInitial} or {@link #after}, it waits for the first batch, which is empty, so
+   * the watcher delivers every write that follows this call. Otherwise it does not block. Only the first batch has a
+   * deadline: the client's timeout. The watcher reports a failed start when it is read.
    *
    * @return the source of batches, which must be closed
    */
   public Watcher open() {
-    boolean startsNow = !request.getInitial() && request.getCursor().isEmpty();
-    Watcher watcher = open(OwnCalls.check(session).dispatcher.loop, startsNow);
-    if (startsNow) watcher.awaitStart();
+    Watcher watcher = open(OwnCalls.check(session).dispatcher.loop);
+    if (!request.getInitial() && request.getCursor().isEmpty()) watcher.awaitStart();
     return watcher;
   }
 
   Watcher open(Timer timer) {
-    return open(timer, false);
-  }
-
-  private Watcher open(Timer timer, boolean pausesAtStart) {
     int ranges = request.getKeysCount() + request.getPrefixesCount();
     if (ranges < 1 || ranges > RANGES_MAX) {
       throw NoriException.invalid("The watch has " + ranges + " keys and prefixes; it needs 1 to " + RANGES_MAX
@@ -200,7 +195,7 @@ public final class Watch {
       Request.checkSize("The prefix", prefix.size(), Request.KEY_BYTES_MAX);
     }
     Request.checkSize("The watch request", request.getSerializedSize(), REQUEST_BYTES_MAX);
-    var stream = new WatchStream(session, timer, request, timeoutMs, pausesAtStart);
+    var stream = new WatchStream(session, timer, request, timeoutMs);
     stream.start();
     return stream.watcher;
   }

@@ -52,8 +52,6 @@ final class WatchStream {
   private final Timer timer;
   private final WatchRequest request;
   private final long timeoutMs;
-  /** The first call ends with its first response, and the next begins when the consumer has taken that. */
-  private final boolean pausesAtStart;
   private final Consumer<NoriException> onClientClose = this::abort;
   /** Where the next call resumes. Empty for the initial state, or the present. */
   private String cursor;
@@ -83,8 +81,7 @@ final class WatchStream {
   /** The end of the backoff. */
   long retryAt;
 
-  WatchStream(Session session, Timer timer, WatchRequest request, long timeoutMs, boolean pausesAtStart) {
-    this.pausesAtStart = pausesAtStart;
+  WatchStream(Session session, Timer timer, WatchRequest request, long timeoutMs) {
     this.session = session;
     this.timer = timer;
     this.request = request;
@@ -105,6 +102,19 @@ final class WatchStream {
   /** The consumer has taken a batch. */
   void resume() {
     dispatcher.loop.execute(this::advance);
+  }
+
+  long writeCount() {
+    return dispatcher.identities.count();
+  }
+
+  /** Starts a new call, whose first response says whether the watch is synced. A running one may be silent for long. */
+  void refresh() {
+    dispatcher.loop.execute(() -> {
+      position = position.toBuilder().clearSynced().build();
+      endCall();
+      advance();
+    });
   }
 
   void stop() {
@@ -182,10 +192,7 @@ final class WatchStream {
     return true;
   }
 
-  private void received(WatchResponse sent) {
-    // The caller's next writes may be acknowledged before it takes this batch.
-    boolean pauses = pausesAtStart && position == null;
-    WatchResponse response = pauses ? sent.toBuilder().clearSynced().build() : sent;
+  private void received(WatchResponse response) {
     var batch = new WatchBatch(response);
     var next = WatchResponse.newBuilder().setCursor(response.getCursor()).setResume(response.getResume())
         .setSynced(response.getSynced()).setUnreachableGroups(response.getUnreachableGroups())
@@ -207,7 +214,6 @@ final class WatchStream {
       call.channel.isRetired = true;
       interrupt(new NoriException(Code.UNAVAILABLE, node + " cannot reach the watched groups", null));
     } else {
-      if (pauses) endCall();
       advance();
     }
   }

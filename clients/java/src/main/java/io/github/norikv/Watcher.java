@@ -37,6 +37,8 @@ public final class Watcher implements Iterable<WatchBatch>, AutoCloseable {
   private final Queue<Wait> waits = new ArrayDeque<>(1);
   /** Completes with the first batch, or the end of the watch. */
   private final CountDownLatch started = new CountDownLatch(1);
+  /** The client's count of writes when an awaited watch was opened. -1 after its first batch, and for other watches. */
+  private long writesAtStart = -1;
   private int readyBytes;
   /** The last of the ready batches reports a lost connection. */
   private boolean isInterrupted;
@@ -108,6 +110,9 @@ public final class Watcher implements Iterable<WatchBatch>, AutoCloseable {
 
   /** An interrupt closes the watch, because it would miss the caller's next writes. */
   void awaitStart() {
+    synchronized (ready) {
+      writesAtStart = stream.writeCount();
+    }
     try {
       started.await();
     } catch (InterruptedException e) {
@@ -187,6 +192,12 @@ public final class Watcher implements Iterable<WatchBatch>, AutoCloseable {
     Arrival next = ready.remove();
     readyBytes -= next.bytes;
     boolean isBehind = !ready.isEmpty() && timer.now() - next.at > LAG_MAX;
+    if (writesAtStart >= 0 && writesAtStart != stream.writeCount()) {
+      // The first batch lacks the writes that the client has made since it opened the watch.
+      isBehind = true;
+      if (ready.isEmpty()) stream.refresh();
+    }
+    writesAtStart = -1;
     return isBehind || isInterrupted || failure != null ? next.batch.unsynced() : next.batch;
   }
 

@@ -9,7 +9,7 @@ final class WriteIdentities {
   final ByteString clientId;
   /** Unresolved sequences in ascending order. */
   private final LinkedHashSet<Long> pending = new LinkedHashSet<>();
-  private long last;
+  private volatile long last;
 
   WriteIdentities() {
     byte[] id = new byte[16];
@@ -19,6 +19,11 @@ final class WriteIdentities {
 
   long begin() {
     pending.add(++last);
+    return last;
+  }
+
+  /** The number of writes that have begun. Any thread may call this. */
+  long count() {
     return last;
   }
 

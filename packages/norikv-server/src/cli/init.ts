@@ -7,7 +7,7 @@ import { callAdmin } from './admin.js';
 import { parseInteger } from './arguments.js';
 import { isCredentialFailure } from './connection.js';
 import { CommandFailure, EXIT } from './failure.js';
-import { writeResult } from './output.js';
+import { writeError, writeResult } from './output.js';
 import { type SessionOptions, sessionOptions } from './session.js';
 
 const WAIT_S_MAX = 3_600;
@@ -19,7 +19,10 @@ export const initCommand = (): Command =>
     .option('--wait-s <N>', 'how long to wait for all initial members', '30')
     .action(async (flags: { readonly waitS: string }, command: Command) => {
       const session = sessionOptions(command);
-      const clusterId = await initCluster(session, 1000 * parseInteger('--wait-s', flags.waitS, 1, WAIT_S_MAX));
+      const waitMs = 1000 * parseInteger('--wait-s', flags.waitS, 1, WAIT_S_MAX);
+      const clusterId = await initCluster(session, waitMs);
+      const unready = await untilReady(session, waitMs);
+      if (unready.length > 0) writeError(`WARNING: Not ready yet: ${unready.join(', ')}. See \`norikv status\`.`);
       await writeResult(session.output, {
         json: { clusterId },
         table: { CLUSTER: clusterId },
@@ -52,15 +55,25 @@ export const initCluster = async (session: SessionOptions, waitMs: number, signa
   }
 };
 
+const statusOf = (session: SessionOptions, endpoint: string): Promise<StatusResponse> =>
+  callAdmin(session, endpoint, (admin) => admin.status({}, { timeoutMs: session.timeoutMs }));
+
+/** Lets the caller's next command find a serving cluster. Returns the endpoints that respond, but are not ready. */
+const untilReady = async (session: SessionOptions, waitMs: number): Promise<string[]> => {
+  for (const endMs = performance.now() + waitMs; ; await sleep(RETRY_MS)) {
+    const statuses = await Promise.all(session.endpoints.map((each) => statusOf(session, each).catch(() => undefined)));
+    const unready = session.endpoints.filter((_, at) => statuses[at]?.ready === false);
+    if (unready.length === 0 || performance.now() >= endMs) return unready;
+  }
+};
+
 const clusterExists = (message: string): CommandFailure => new CommandFailure('ALREADY_EXISTS', message, EXIT.rejected);
 
 /** Nodes that were started a moment ago do not listen yet, so this retries until `endMs`. */
 const waitingEndpoint = async (session: SessionOptions, endMs: number, signal?: AbortSignal): Promise<string> => {
-  const { endpoints, timeoutMs } = session;
-  const ask = (endpoint: string): Promise<StatusResponse> =>
-    callAdmin(session, endpoint, (admin) => admin.status({}, { timeoutMs }));
+  const { endpoints } = session;
   for (; ; await sleep(RETRY_MS, undefined, { signal })) {
-    const results = await Promise.allSettled(endpoints.map(ask));
+    const results = await Promise.allSettled(endpoints.map((endpoint) => statusOf(session, endpoint)));
     for (const [at, result] of results.entries()) {
       if (result.status === 'rejected' || result.value.clusterId.length === 0) continue;
       throw clusterExists(

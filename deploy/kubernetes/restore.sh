@@ -210,7 +210,7 @@ choose() {
   [ -n "$has_last_backup" ] && [ -z "$users_at" ] || return 0
   run_job replan || fail "The users of the last backup cannot be restored, see above. $UNCHANGED"
   plan=$(result plan) cluster=$(result clusterId)
-  [ -n "$plan" ] && [ -n "$cluster" ] || fail "The log of the job has no plan. $UNCHANGED"
+  [ -n "${plan:+$cluster}" ] || fail "The log of the job has no plan. $UNCHANGED"
   save
 }
 

@@ -1,14 +1,12 @@
 // When `norikv deploy` runs `norikv init` for its user. Empty data directories look the same on new machines as on
 // machines whose volumes are lost, so the prepared directory records which it is.
 import { existsSync } from 'node:fs';
-import { rm, writeFile } from 'node:fs/promises';
+import { writeFile } from 'node:fs/promises';
 import { CommandFailure } from '../failure.js';
 import { initCluster } from '../init.js';
-import { CLUSTER_FILE, TOKEN } from '../prepare/folder.js';
+import { CLUSTER_FILE, PENDING_FILE, TOKEN } from '../prepare/folder.js';
 import type { Fleet } from './fleet.js';
 
-/** Exists from the first installation until the cluster serves, so that an interrupted run resumes. */
-const PENDING_FILE = '.init-pending';
 const WAIT_MS = { min: 10_000, max: 3_600_000 };
 
 /** Whether the cluster is still to be created. Only a cluster that has run can have issued the backups' token. */
@@ -18,11 +16,6 @@ export const isFirstStart = ({ machines }: Fleet): boolean =>
   (existsSync(PENDING_FILE) || machines.every(({ state }) => state.installed === '' && state.cluster === ''));
 
 export const noteFirstStart = (): Promise<void> => writeFile(PENDING_FILE, '');
-
-export const noteCluster = async (clusterId: string): Promise<void> => {
-  await writeFile(CLUSTER_FILE, `${clusterId}\n`);
-  await rm(PENDING_FILE, { force: true });
-};
 
 /** Creates the cluster from the nodes that have been started. */
 export const createCluster = async (fleet: Fleet): Promise<void> => {

@@ -1,5 +1,6 @@
 // The machines of a prepared directory, and the nodes that run on them.
 import { existsSync } from 'node:fs';
+import { rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { StatusResponse } from 'norikv-protocol';
@@ -11,14 +12,13 @@ import { asSentence } from '../../domain/punctuation.js';
 import { callAdmin, viewOf } from '../admin.js';
 import { CommandFailure, usageFailure } from '../failure.js';
 import { surviveBrokenPipe, writeError, writeOut } from '../output.js';
-import { CERTS, endpointOf, type Folder, refusal } from '../prepare/folder.js';
+import { CERTS, CLUSTER_FILE, endpointOf, type Folder, PENDING_FILE, refusal } from '../prepare/folder.js';
 import { prepareFolders } from '../prepare/node-folders.js';
 import { checkSafeToStop } from '../safe-to-stop.js';
 import type { SessionOptions } from '../session.js';
 import { upgradeObstacle } from '../upgrade-obstacle.js';
 import { listUsers } from '../user/calls.js';
 import { type Archive, readArchive } from './archive.js';
-import { noteCluster } from './first-start.js';
 import { Machine } from './machine.js';
 import { runOwnCommand } from './own-command.js';
 import { Ssh } from './root-shell.js';
@@ -203,7 +203,7 @@ export class Fleet {
   }
 
   /**
-   * Waits until the nodes are ready, and returns their cluster's ID.
+   * Waits until the nodes are ready, and records and returns their cluster's ID.
    * @param options.mustBeReady if false, waits only until they respond
    */
   async untilReady(
@@ -224,7 +224,10 @@ export class Fleet {
       });
       return reasons.flat();
     });
-    if (mustBeReady) await noteCluster(clusterId);
+    if (mustBeReady) {
+      await writeFile(CLUSTER_FILE, `${clusterId}\n`);
+      await rm(PENDING_FILE, { force: true });
+    }
     return clusterId;
   }
 

@@ -12,6 +12,8 @@ export const CONFIG = 'norikv.yaml';
 export const BACKUP_ENV = 'norikv-backup.env';
 /** Has the ID of the cluster that last served on the directory's machines. Empty if that is unknown. */
 export const CLUSTER_FILE = 'cluster-id';
+/** Exists from the first installation until the cluster serves, so that an interrupted `norikv deploy` resumes. */
+export const PENDING_FILE = '.init-pending';
 /** Where a machine keeps its secrets. */
 export const INSTALLED = '/etc/norikv';
 

@@ -14,6 +14,7 @@ import { loadConfig } from '../../../src/config/load.js';
 import { startWatchedNode } from '../../../src/node.js';
 import { silentLogger } from '../../../src/ports/logger.js';
 import { NOTHING_FOUND } from '../../../src/ports/restart-check.js';
+import { withInit } from '../../cluster/init-request.js';
 import { directoryWith, nodeFiles } from '../support/certs-dir.js';
 
 const code = (text) => `\`${text}\``;
@@ -81,9 +82,9 @@ const describeMetric = (help, labels) => {
 
 /** Starts a node with gossip, and makes it create the metrics that appear on first use. Returns their rows. */
 const metricsOf = async (extraFlags) => {
-  const [gossip, peer] = (await freePorts(2)).map((port) => `127.0.0.1:${port}`);
+  const [gossip, peer, rpc] = (await freePorts(3)).map((port) => `127.0.0.1:${port}`);
   const flags = {
-    ...{ 'data-dir': '/data', 'rpc-addr': '127.0.0.1:0', 'http-addr': '127.0.0.1:0' },
+    ...{ 'data-dir': '/data', 'rpc-addr': rpc, 'http-addr': '127.0.0.1:0' },
     ...{ 'gossip-addr': gossip, 'peer-addr': peer, join: gossip, 'leader-placement': 'auto' },
     ...{ 'memtable-mb': '4', 'log-segment-mb': '4', 'ballast-mb': '0', 'drain-timeout-ms': '0', ...extraFlags },
   };
@@ -91,7 +92,8 @@ const metricsOf = async (extraFlags) => {
   const [fs, logger] = [new MemoryFileSystem(), silentLogger];
   const telemetry = { logExport: { resource: {}, drops: new DropReporter('logs', systemClock, logger) } };
   const watcher = new RestartWatcher(systemClock, async () => NOTHING_FOUND, logger);
-  const node = await startWatchedNode(config, { logger, fs, executor: inlineExecutor(fs), telemetry }, watcher);
+  const started = startWatchedNode(config, { logger, fs, executor: inlineExecutor(fs), telemetry }, watcher);
+  const node = await withInit(rpc, started);
   onTestFinished(() => node.stop('the test is over'));
   const backup = { method: 'POST', headers: { 'content-type': 'application/json' }, body: `{"timeMs":${Date.now()}}` };
   await fetch(`http://${node.rpcAddress}/norikv.v1.Backup/RecordBackup`, backup);

@@ -44,6 +44,8 @@ final class TransactLoop implements TransactRun.Sender {
   private final @Nullable String traceparent = Tracing.traceparent();
   private final AtomicReference<Phase> phase = new AtomicReference<>(Phase.RUNNING);
   private volatile @Nullable Operation<?> inFlight;
+  /** A request may have been sent that is not yet {@link #inFlight}. */
+  private volatile boolean isStarting;
   private volatile @Nullable NoriException conflict;
   private long slowestCommit;
   private boolean wasCommitCancelled;
@@ -130,8 +132,9 @@ final class TransactLoop implements TransactRun.Sender {
 
   /** A read in flight has the same deadline, and only it knows why it has failed. */
   private void stopAtDeadline(Consumer<NoriException> stop) {
+    boolean wasStarting = isStarting;
     Operation<?> operation = inFlight;
-    if (operation != null && !operation.isDone()) {
+    if (wasStarting || operation != null && !operation.isDone()) {
       session.dispatcher.loop.schedule(() -> stopAtDeadline(stop), READ_POLL);
       return;
     }
@@ -154,9 +157,15 @@ final class TransactLoop implements TransactRun.Sender {
 
   @Override
   public <R> R send(Request<R> request) {
-    checkActive(0);
-    Operation<R> operation = session.start(request.at(consistency), deadline, traceparent);
-    inFlight = operation;
+    Operation<R> operation;
+    isStarting = true;
+    try {
+      checkActive(0);
+      operation = session.start(request.at(consistency), deadline, traceparent);
+      inFlight = operation;
+    } finally {
+      isStarting = false;
+    }
     if (phase.get() == Phase.STOPPED) session.dispatcher.abandon(operation, NoriException.cancelled());
     try {
       return operation.await();

@@ -1,4 +1,4 @@
-// This version beside builds of the last release, and of the one before.
+// This version beside builds of the releases that may run with it, and of the one before.
 import { execFileSync } from 'node:child_process';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -6,19 +6,20 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { build } from 'esbuild';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { hasReleased } from '../../../../scripts/releases.mjs';
+import { hasReleased, RELEASES } from '../../../../scripts/releases.mjs';
 import { lacking } from '../../../../test/support/prerequisites.js';
 import { RaftNode } from '../../src/node.js';
 import { Cluster, withOwnDisk } from './cluster.js';
 
-const [RELEASE, OLDER] = ['41c0147a', '5df5dea6'];
+const OLDER = '5df5dea6';
+const COMPATIBLE = RELEASES.slice(RELEASES.findIndex(({ commit }) => commit === OLDER) + 1);
 const PACKAGES = ['nori-raft', 'nori-wal', 'nori-io', 'nori-observe'];
 const ROOT = fileURLToPath(new URL('../../../../', import.meta.url));
 
-describe.skipIf(lacking(hasReleased(OLDER), 'fetch the full git history'))(
-  'members of 0.7.0',
+describe.skipIf(lacking(hasReleased(OLDER), 'fetch the full git history')).each(COMPATIBLE)(
+  'members of $version',
   { timeout: 120_000 },
-  () => {
+  (release) => {
     let root = '';
     let Older = RaftNode;
     let Released = RaftNode;
@@ -52,7 +53,7 @@ describe.skipIf(lacking(hasReleased(OLDER), 'fetch the full git history'))(
 
     beforeAll(async () => {
       root = mkdtempSync(join(tmpdir(), 'nori-raft-released-'));
-      Released = await load(RELEASE);
+      Released = await load(release.commit);
       Older = await load(OLDER);
     }, 120_000);
 
@@ -106,6 +107,8 @@ describe.skipIf(lacking(hasReleased(OLDER), 'fetch the full git history'))(
       await n2.add(n3);
       expect([n1.node.isLeader, await n3.read()]).toEqual([true, n1.list]);
     });
+
+    if (release !== COMPATIBLE[0]) return;
 
     test('of 0.6.0 are ignored with a warning, and upgrade by a full stop', async () => {
       const [cluster, n1, n2, n3] = await formed([Older, Older, Older]);

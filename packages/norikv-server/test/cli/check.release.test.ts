@@ -87,7 +87,9 @@ const editTree = (edits: Readonly<Record<number, Edit>>) => async (storeDir: str
 const check = (...flags: string[]) => norikv(['check', ...flags, '--endpoints', endpoints.join(',')]);
 
 beforeAll(async () => {
+  const initialized = norikv(['init', '--endpoints', endpoints.join(',')]);
   await Promise.all(NUMBERS.map(start));
+  expect(await initialized).toMatchObject({ code: 0 });
   client = await NoriClient.connect({ endpoints, timeoutMs: 60_000 });
   await Promise.all(Array.from({ length: KEYS }, (_, at) => client.put(`key ${at}`, 'value')));
   await allReady();
@@ -108,8 +110,13 @@ test.each([
   await expect(buildProgram().parseAsync(args, { from: 'user' })).rejects.toThrow(message);
 });
 
-test('equal replicas exit with 0, and an unknown group is an error', async () => {
+test('equal replicas exit with 0, only a check of all counts as passed, and an unknown group is an error', async () => {
+  const hasPassed = async (number: number): Promise<boolean> =>
+    /^norikv_last_check_timestamp_seconds\S* [1-9]/m.test(await page(number, '/metrics'));
+  expect(await check('--group', '0')).toMatchObject({ code: 0 });
+  expect(await Promise.all(NUMBERS.map(hasPassed))).toEqual([false, false, false]);
   expect(await check()).toMatchObject({ code: 0, text: 'EQUAL 6 Raft groups, 100 keys, 1.1 KiB\n' });
+  expect(await Promise.all(NUMBERS.map(hasPassed))).toEqual([true, true, true]);
   expect(await check('--group', '1, 6')).toMatchObject({ code: 1, stderr: expect.stringContaining('no Raft group 6') });
 });
 

@@ -2,13 +2,13 @@
 import { dirname, join } from 'node:path';
 import { expect, test } from 'vitest';
 import { lacking } from '../../../../../test/support/prerequisites.js';
-import { buildReleased, hasReleased } from '../../../../norikv-server/test/cluster/released-build.js';
+import { buildReleased, hasReleased, LATEST } from '../../../../norikv-server/test/cluster/released-build.js';
 import { GuardedCluster } from './guarded-cluster.js';
 
-const RELEASE = '41c0147a';
+const RELEASE = LATEST.commit;
 
 test.skipIf(lacking(hasReleased(RELEASE), 'fetch the full git history'))(
-  'a group of 0.7.0 is upgraded, rolled back and upgraded again, and then refuses a wiped node',
+  'a group of the last release is upgraded, rolled back and upgraded again, and then refuses a wiped node',
   { timeout: 120_000 },
   async () => {
     const dir = dirname(await buildReleased(RELEASE));

@@ -26,7 +26,7 @@ test.skipIf(platform() !== 'linux')('the backup page survives two disasters', { 
     return `${block}${kill('db1')}rm -r old\n${page('mkdir old')}${restore}${START}${wait}${read('recovered', 'shop:2')}`;
   });
   const user = security('norikv user add shop').split('\n')[0];
-  const setup = `${security('norikv cert init')}${FIRST_START}${security('export NORIKV_ENDPOINTS')}${user}\nnorikv put shop:1 paid\n`;
+  const setup = `${security('norikv cert init')}${FIRST_START.trimEnd()} > out\n${security('export NORIKV_ENDPOINTS')}${user}\nnorikv put shop:1 paid\n`;
   const output = await runInShell(setup + steps.join(''));
   expect(output).toContain('restored: paid');
   expect(output).toContain('recovered: after-the-backup');

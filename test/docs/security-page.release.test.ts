@@ -14,6 +14,8 @@ const isSkipped =
 test.skipIf(isSkipped)('the commands of the security page secure three nodes', { timeout: 180_000 }, async () => {
   const script = shellBlocks('docs/operations/security.md')
     .filter((block) => !LEFT_OUT.test(block))
+    // Nodes that kept the shell's output open would outlast it.
+    .map((block) => (block.includes('norikv start') ? `${block.trimEnd()} > out\n` : block))
     .join('');
   const output = await runInShell(script);
   expect(output).toContain('PERMISSION_DENIED');

@@ -14,13 +14,14 @@ const open = (options: Partial<LsmOptions> = {}): Promise<Lsm> =>
 const keysOf = (db: Lsm, options = {}): (string | undefined)[] =>
   Array.from(db.scanSync(options), ([key]) => text(key));
 
-test('a lone surrogate is rejected in a key and becomes U+FFFD in a value', async () => {
+test('a lone surrogate is rejected in a key and in a value', async () => {
   const db = await Lsm.open({ dir: '/db', fs: new MemoryFileSystem() });
   const refused = expect.objectContaining({ code: 'LSM_INVALID_ARGUMENT' });
   await expect(async () => db.put('a\ud800', '1')).rejects.toEqual(refused);
   await expect(async () => db.scanSync({ gte: '\udc00' }).next()).rejects.toEqual(refused);
-  await db.batch([{ type: 'put', key: 'cut', value: 'by the sea 🌊'.slice(0, 12) }]);
-  expect(text(db.getSync('cut'))).toBe('by the sea \ufffd');
+  const value = 'by the sea 🌊'.slice(0, 12);
+  await expect(db.batch([{ type: 'put', key: 'cut', value }])).rejects.toEqual(refused);
+  await expect(db.put('cut', value)).rejects.toEqual(refused);
   expect(() => db.getSync('a\ud800')).toThrow(refused);
   await db.put('a\u{1f600}', 'ü');
   expect(new TextDecoder().decode(db.getSync('a\u{1f600}'))).toBe('ü');

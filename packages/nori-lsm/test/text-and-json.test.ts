@@ -1,3 +1,4 @@
+import { inspect } from 'node:util';
 import { MemoryFileSystem } from 'nori-io/memory';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { type KeyedStore, Lsm } from '../src/index.js';
@@ -36,7 +37,7 @@ describe.each(['database', 'keyspace'])('a %s', (kind) => {
 
   test('refuses a value that JSON would lose, and names putJson for an object', async () => {
     for (const value of [undefined, { a: Number.NaN }, new Map(), Promise.resolve(), utf8('a')]) {
-      await expect(store.putJson('k', value)).rejects.toEqual(refusal('key "k" has no JSON form'));
+      await expect(store.putJson('k', value)).rejects.toEqual(refusal('has no JSON form'));
     }
     await expect(store.putJson(5, undefined)).rejects.toEqual(refusal('A key must be'));
     await expect(store.put('k', { a: 1 })).rejects.toEqual(refusal('putJson'));
@@ -47,9 +48,12 @@ describe.each(['database', 'keyspace'])('a %s', (kind) => {
     await store.put('k', '\ufeff1');
     expect([await store.getString('k'), await store.getJson('k')]).toEqual(['\ufeff1', 1]);
     await store.put('k', Uint8Array.of(0xff));
-    await expect(store.getString('k')).rejects.toEqual(refusal('not valid UTF-8 at key "k"'));
+    await expect(store.getString('k')).rejects.toEqual(refusal('not valid UTF-8'));
     await store.put('k', '');
-    await expect(store.getJson('k')).rejects.toEqual(refusal('not valid JSON at key "k"'));
+    await expect(store.getJson('k')).rejects.toEqual(refusal('not valid JSON'));
+    await store.put('secret', 'hunter2');
+    const error = await store.getJson('secret').catch((cause) => cause);
+    expect([error.key, inspect(error)]).toEqual([utf8('secret'), expect.not.stringMatching(/secret|hunter2|key:/)]);
   });
 
   test.each(['', 'Sync'])('decodes scan%s and its keys', async (suffix) => {
@@ -62,6 +66,6 @@ describe.each(['database', 'keyspace'])('a %s', (kind) => {
     expect(await keys('text')).toEqual(['a', 'b']);
     await expect(scan('utf8')).rejects.toEqual(refusal("'json', 'text' or 'bytes'"));
     await store.put(Uint8Array.of(0xff), '1');
-    for (const read of [scan, keys]) await expect(read('json')).rejects.toEqual(refusal('key 0xff is not valid UTF-8'));
+    for (const read of [scan, keys]) await expect(read('json')).rejects.toEqual(refusal('key is not valid UTF-8'));
   });
 });

@@ -40,7 +40,10 @@ test('other clients, other callers, a cache and work that outlives the function 
     return { later: ended.promise.then(() => db.put('later', '')) };
   });
   // Another function is running when that work continues.
-  await db.transact(() => (ended.resolve(), later));
+  await db.transact(() => {
+    ended.resolve();
+    return later;
+  });
   expect(await db.count()).toBe(4);
 });
 

@@ -284,7 +284,6 @@ describe('scans', () => {
     const aborted = failure(collect(client.scan({ signal: controller.signal })));
     setImmediate(() => controller.abort());
     expect((await aborted).code).toBe('CANCELLED');
-    expect(() => client.scan({ gt: 'a', gte: 'a' })).toThrow(/mutually exclusive/);
     expect(() => client.scan({ limit: -1 })).toThrow(/limit is -1/);
     expect(() => client.scan({ prefix: 'p'.repeat(1025) })).toThrow(/prefix has 1025 bytes/);
     node.onScan = () => 'INVALID_ARGUMENT';

@@ -22,9 +22,21 @@ const interruption = (cursor?: string): Batch => ({
 
 const keysOf = (changes: readonly { readonly key: string }[]): string[] => changes.map(({ key }) => key);
 
+/** A watch that starts at its call may resume on a second stream at its first read. Faults must meet that one. */
+class ScriptedSession extends Session {
+  override async started(options: object) {
+    const watch = await super.started(options);
+    if (!('initial' in options) && !watch.batches[0]!.synced) {
+      await watch.until(({ synced }) => synced);
+      watch.batches.shift();
+    }
+    return watch;
+  }
+}
+
 const connected = async (fixture: Fixture, nodes: number) => {
   const { cluster, db } = await fixture.connected(nodes);
-  return { cluster, watches: cluster.watches, db: new Session(db) };
+  return { cluster, watches: cluster.watches, db: new ScriptedSession(db) };
 };
 
 /**
@@ -218,8 +230,9 @@ export const WATCH_FAULTS: readonly Scenario[] = [
       const { watches, db } = await connected(fixture, 1);
       const watch = await db.started(PATIENT);
       await db.started({ ...PATIENT, partial: true });
-      expect(watches.streams.map(({ feed }) => feed.query.partial === true)).toEqual([false, true]);
-      const { feed } = watches.streams[0]!;
+      const open = () => watches.streams.filter(({ feed }) => !feed.closed);
+      await eventually(() => expect(open().map(({ feed }) => feed.query.partial === true)).toEqual([false, true]));
+      const { feed } = open()[0]!;
       for (const whole of [false, true]) feed.push({ cursor: '1', whole });
       await watch.until(({ whole }) => whole === true);
       watches.end('UNAVAILABLE');

@@ -67,11 +67,15 @@ const order = (id, count = 1000) => {
   return cluster.settle(Promise.all(Array.from({ length: 8 }, () => caller().catch((error) => error))));
 };
 
+/** Resolves with the last errors. */
 const orderUntilRefused = async (id) => {
+  let errors = [];
   for (let before = -1; before < acknowledged.length; await pass(1500)) {
     before = acknowledged.length;
-    expect(await order(id)).not.toContain(undefined);
+    errors = await order(id);
+    expect(errors).not.toContain(undefined);
   }
+  return errors;
 };
 
 const expectReads = async (id) => {
@@ -129,9 +133,13 @@ describe.each(['spread', 'auto'])('with leader-placement %s', { timeout: 120_000
     await fill('n2');
     await orderUntilRefused('n3');
     await pass(TTL_MS);
-    // Meanwhile n2 may have freed enough of its own files to take writes again.
-    await orderUntilRefused('n3');
-    await expectRefusal('n3', 'The disk is full on n');
+    // At any moment n2 may free enough of its own files to take a few writes again.
+    expect(await orderUntilRefused('n3')).toContainEqual(
+      expect.objectContaining({
+        code: 'RESOURCE_EXHAUSTED',
+        message: expect.stringContaining('The disk is full on n'),
+      }),
+    );
     await expectReads('n3');
     await expectWritesAfterFreeing('n2');
   });

@@ -32,13 +32,14 @@ const bootstrap = async (...options: StartOptions[]): Promise<void> => {
 test('a new cluster has the newest level when its first node serves (rule 30)', async () => {
   cluster = new VirtualCluster(3, 2);
   const nodes = IDS.map((id) => cluster.start(id));
+  await cluster.requestInit(nodes);
   await cluster.until(() => nodes.some(({ running }) => running !== undefined), 1);
   expect(nodes.find(({ running }) => running)!.parts!.cluster!.meta.state.level).toBe(FEATURE_LEVEL);
 });
 
 test('an initial member that dies before it registers blocks nothing, and is not taken for a restored one (rule 30)', async () => {
   cluster = new VirtualCluster(3, 2);
-  for (const id of IDS) cluster.start(id);
+  await cluster.requestInit(IDS.map((id) => cluster.start(id)));
   await cluster.until(() => node('n3').parts?.cluster !== undefined, 1);
   const disk = node('n3').kill();
   await cluster.until(() => isReady(node('n1')) && isReady(node('n2')));

@@ -50,12 +50,14 @@ describe('a bootstrap', () => {
     cluster = new SplitCluster(3, 1, DEFAULT);
     const [first, ...others] = ['n1', 'n2', 'n3'].map((id) => cluster.start(id));
     for (const node of others) node.syncMs = 500;
+    await cluster.requestInit([first, ...others]);
     while ((await first.disk.stat('/data/NORIKV').catch(() => undefined)) === undefined) {
       await cluster.clock.advanceAsync(5);
     }
     await cluster.clock.advanceAsync(50);
-    cluster.start('n1', { disk: first.kill() });
+    const restarted = cluster.start('n1', { disk: first.kill() });
     for (const node of others) node.syncMs = 2;
+    await cluster.requestInit([restarted, ...others]);
     await cluster.until(() => cluster.running.every(isReady));
     expect(['n1', 'n2', 'n3'].map((id) => stateOf(id).hasDefaultGroup)).toEqual([true, true, true]);
   });

@@ -98,7 +98,7 @@ export class TransactCluster extends VirtualCluster {
         this.runs++;
         return work(tx);
       };
-      return (await scope.ownWrites.during(undefined, (reruns) => runTransact(host, reruns, counted, options))).result;
+      return (await runTransact(host, counted, options)).result;
     };
   }
 

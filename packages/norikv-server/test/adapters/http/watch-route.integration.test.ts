@@ -69,7 +69,7 @@ test('GET and POST give the same query, and Last-Event-ID overrides the cursor',
   server = await startHttpPort();
   const search = '?key=a+b&key=%FF&prefix=p&initial=true&partial=true&cursor=old&progress_interval_ms=200';
   const body =
-    '{"keys":["a b",{"keyBase64":"/w=="}],"prefixes":["p"],"initial":true,"expiries":true,"partial":true,"cursor":"old","progressIntervalMs":200}';
+    '{"keys":["a b",{"keyBase64":"/w=="}],"prefixes":["p"],"initial":true,"partial":true,"cursor":"old","progressIntervalMs":200}';
   const keys = [Uint8Array.of(97, 32, 98), Uint8Array.of(0xff)];
   const query = {
     keys,
@@ -87,7 +87,7 @@ test('GET and POST give the same query, and Last-Event-ID overrides the cursor',
   for (const [bad, init, message] of [
     ['?key=k&cursor=', {}, 'cursor is empty'],
     ['?key=k&expiries=true', {}, 'expiries'],
-    ['', { method: 'POST', body: '{"keys":["k"],"expiries":1}' }, 'expiries is 1'],
+    ['', { method: 'POST', body: '{"keys":["k"],"expiries":true}' }, 'expiries'],
     ['?key=k&cursor=a&cursor=b', {}, 'given twice'],
     ['', { method: 'POST', body: '{"keys":["k"],"initial":"no"}' }, 'initial is'],
   ] as const) {

@@ -39,7 +39,16 @@ import { Dispatcher } from './dispatcher.js';
 import { LockDispatcher } from './lock-dispatcher.js';
 import { ALL_SHARDS, Operation, UNKNOWN_SHARD } from './operation.js';
 import { type NoriClientOptions, type ResolvedOptions, resolveOptions } from './options.js';
-import { batchRows, checkAtomic, deleteRow, getRow, pooledRows, putRow, txnRow } from './requests.js';
+import {
+  batchRows,
+  checkAtomicSize,
+  deleteRow,
+  getRow,
+  pendingSizeCheck,
+  pooledRows,
+  putRow,
+  txnRow,
+} from './requests.js';
 import { WatchRoutes } from './routing/watch-routes.js';
 import { Scanner } from './scan.js';
 import { warn } from './warn.js';
@@ -147,11 +156,10 @@ export class NoriClient extends BaseClient implements AsyncDisposable {
     this.#scope.guard.check();
     const { atomic } = checkCall(options, BATCH, extra);
     if (atomic !== undefined && typeof atomic !== 'boolean') throw invalidArgument('atomic must be true or false');
-    const rows = batchRows(operations);
+    const rows = batchRows(operations, atomic === false ? pendingSizeCheck(this.#dispatcher.options) : checkAtomicSize);
     if (rows.length === 0) return [];
     if (atomic === false) return this.#batchSeparately(rows, options);
     if (batchNeedsTxn(rows)) return this.#transactions.write(rows, options);
-    checkAtomic(rows);
     const shard = this.#shardOf(rows[0]!.key);
     const operation = new Operation(rows[0]!, Consistency.UNSPECIFIED, rows);
     return this.#submit(operation, shard, options) as Promise<BatchResult[]>;

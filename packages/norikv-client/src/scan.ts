@@ -1,4 +1,5 @@
 import { Consistency, encodeScanRequest, hashTagOf, OPERATION_KIND } from 'norikv-protocol';
+import { checkTimeout } from './common/checks.js';
 import type { ScanPage, ScanRange, ScanSource } from './common/scan-pages.js';
 import type { Dispatcher } from './dispatcher.js';
 import { ALL_SHARDS, ANY_SHARD, Operation, UNKNOWN_SHARD } from './operation.js';
@@ -37,7 +38,7 @@ export class Scanner implements ScanSource {
   ) {
     this.#dispatcher = dispatcher;
     this.#range = range;
-    this.#timeoutMs = timeoutMs ?? dispatcher.options.timeoutMs;
+    this.#timeoutMs = checkTimeout(timeoutMs ?? dispatcher.options.timeoutMs);
     const untagged = range.consistency === Consistency.STALE_OK ? ANY_SHARD : ALL_SHARDS;
     this.#shardOf = shardOf;
     this.#routingKey = routingKeyOf(range);

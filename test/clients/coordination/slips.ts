@@ -105,7 +105,7 @@ const CASES: readonly CoordinationCase[] = [
     },
   },
   {
-    name: 'a bound without the prefix, swapped bounds and an empty prefix fail every kind of range read',
+    name: 'a bound without the prefix and an empty prefix fail every kind of range read',
     async run({ db, raw }) {
       await Promise.all(['day:1', 'day:2', 'day:3'].map((key) => db.put(key, '')));
       const size = async (request: object) => (await db.call({ op: 'scan', ...request })).entries.length;
@@ -114,7 +114,6 @@ const CASES: readonly CoordinationCase[] = [
       for (const [session, range, message] of [
         [db, { prefix: 'day:', start: '2' }, /lacks the prefix/],
         [db, { prefix: 'day:', end: '2' }, /lacks the prefix/],
-        [db, { start: 'day:2', end: 'day:1' }, /no key/],
         [raw, { prefix: '' }, /prefix is empty|empty prefix/],
       ] as const) {
         for (const read of ['scan', 'count', 'page'].map((op) => ({ op, ...range }))) {
@@ -125,6 +124,22 @@ const CASES: readonly CoordinationCase[] = [
           }
         }
       }
+    },
+  },
+  {
+    name: 'a range whose start has passed its end is empty',
+    async run({ db }) {
+      await Promise.all(['day:1', 'day:2', 'day:3'].map((key) => db.put(key, '')));
+      for (const range of [{ prefix: 'day:' }, {}].map((each) => ({ ...each, start: 'day:3', end: 'day:1' }))) {
+        for (const reverse of [false, true])
+          for (const op of ['scan', 'page']) expect((await db.call({ op, ...range, reverse })).entries).toEqual([]);
+        expect((await db.call({ op: 'count', ...range })).count).toBe(0);
+        const steps = [{ op: 'scan', ...range }];
+        await db.call({ op: 'snapshot', steps });
+        await db.call({ op: 'transact', steps: [...steps, put('other')] });
+        await db.call({ op: 'deleteRange', ...range });
+      }
+      expect((await db.call({ op: 'count', prefix: 'day:' })).count).toBe(3);
     },
   },
   {

@@ -138,7 +138,9 @@ export abstract class BaseClient {
     this.#backend = backend;
     this.#guard = backend.scope.guard;
     this.#transactions = backend.transactions;
-    this.#ranges = new RangeReader(backend.rows, CLIENT_READS, (range, options) => this.#scanSource(range, options));
+    this.#ranges = new RangeReader(backend.rows, backend.scope.clock, CLIENT_READS, (range, options) =>
+      this.#scanSource(range, options),
+    );
     this.#recipes = {
       scope: backend.scope,
       delete: (...args) => this.outside(() => this.delete(...args)),
@@ -504,13 +506,19 @@ export abstract class BaseClient {
     this.#guard.check();
     checkDeleteRange(checkCall(options ?? {}, DELETE_RANGE, extra));
     const range = scanRange(options, this.#backend.rows.toBytes);
-    checkBounds(range, options);
+    checkBounds(range);
     return this.#deleteKeys('deleteRange', range, options);
   }
 
   #deleteKeys(method: string, selected: ScanRange, { timeoutMs, signal }: OperationOptions): Promise<number> {
     const range = { ...selected, keysOnly: true, forDelete: true };
-    const limits = { total: Number.POSITIVE_INFINITY, page: LIMITS.scanLimitDefault, signal: checkSignal(signal) };
+    const { clock } = this.#backend.scope;
+    const limits = {
+      clock,
+      total: Number.POSITIVE_INFINITY,
+      page: LIMITS.scanLimitDefault,
+      signal: checkSignal(signal),
+    };
     const keys = iterateScan(
       this.#scanSource(range, { timeoutMs, snapshot: false }),
       range,

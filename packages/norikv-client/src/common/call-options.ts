@@ -13,11 +13,13 @@ export interface CallShape {
   readonly names: readonly string[];
   /** `names`, and those of a put that the call ignores, so that one object can serve both. */
   readonly accepted: ReadonlySet<string>;
-  /** The conditions, amounts and prefixes among `names`. Their default would hide that a value is missing. */
+  /** The conditions and prefixes among `names`. Their default would hide that a value is missing. */
   readonly restrictions: readonly string[];
 }
 
-const RESTRICTIONS = ['ifAbsent', 'ifVersion', 'checks', 'by', 'min', 'max', 'key', 'keys', 'prefix', 'prefixes'];
+/** Within one list, an option may be undefined if another one restricts the call. */
+const ALTERNATIVES = [['ifAbsent', 'ifVersion'], ['key', 'keys', 'prefix', 'prefixes'], ['checks'], ['min'], ['max']];
+const RESTRICTIONS = /* @__PURE__ */ ALTERNATIVES.flat();
 
 export const shape = (form: string, own: string, ignored = ''): CallShape => {
   const names = own.match(/\w+/g) ?? [];
@@ -138,6 +140,7 @@ export const checkCall = <Options>(options: Options, call: CallShape, extra?: un
   const given = options as Readonly<Record<string, unknown>>;
   for (const name of call.restrictions) {
     if (given[name] !== undefined || !(name in given)) continue;
+    if (ALTERNATIVES.some((names) => names.includes(name) && names.some((other) => given[other]))) continue;
     const advice = name === 'ifVersion' ? 'For a key that was absent, use ifAbsent or update. ' : '';
     refuse(`${call.method} got ${name}: undefined. ${advice}For the default, omit the property`, call);
   }

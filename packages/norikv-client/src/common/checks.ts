@@ -12,7 +12,18 @@ export const checkInteger = (name: string, value: unknown, min: number, max: num
   throw invalidArgument(`${name} is ${valueText(value)}: it must be an integer from ${min} to ${max}`);
 };
 
-export const checkTimeout = (timeoutMs: number): number => checkInteger('timeoutMs', timeoutMs, 1, TIMEOUT_MAX_MS);
+/** Returns whole milliseconds. A computed duration often has a fraction, which is rounded up. */
+export const toDuration = (name: string, ms: unknown, min: number, max: number): number => {
+  const whole = typeof ms === 'number' ? Math.ceil(ms) : Number.NaN;
+  if (whole >= min && whole <= max) return whole;
+  throw invalidArgument(`${name} is ${valueText(ms)}: it must be a number of milliseconds from ${min} to ${max}`);
+};
+
+/** Returns the timeout to use. A longer one than timers allow, such as `Infinity`, becomes their 24 days. */
+export const checkTimeout = (timeoutMs: number): number =>
+  typeof timeoutMs === 'number' && timeoutMs > TIMEOUT_MAX_MS
+    ? TIMEOUT_MAX_MS
+    : toDuration('timeoutMs', timeoutMs, 1, TIMEOUT_MAX_MS);
 
 /** Returns how often the function of a transaction or an update may run. */
 export const toMaxAttempts = (maxAttempts: number = Number.POSITIVE_INFINITY): number =>
@@ -85,12 +96,12 @@ export const toMaxStaleness = ({ consistency, maxStalenessMs }: FreshnessOptions
   if (toConsistency(consistency) !== ConsistencyNumber.STALE_OK) {
     throw invalidArgument("maxStalenessMs requires consistency: 'stale'");
   }
-  return checkInteger('maxStalenessMs', maxStalenessMs, 1, STALENESS_MAX_MS);
+  return toDuration('maxStalenessMs', maxStalenessMs, 1, STALENESS_MAX_MS);
 };
 
 /** Returns the time to live, or 0 for none. */
 export const toTtl = (ttlMs: number | undefined): number =>
-  ttlMs === undefined ? 0 : checkInteger('ttlMs', ttlMs, 1, LIMITS.integerMax);
+  ttlMs === undefined ? 0 : toDuration('ttlMs', ttlMs, 1, LIMITS.integerMax);
 
 /** Returns whether a put keeps the key's expiry. */
 export const toKeepTtl = (keepTtl: boolean | null | undefined, ttlMs: number | null | undefined): boolean => {

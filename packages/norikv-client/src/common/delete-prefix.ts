@@ -5,7 +5,7 @@ import { checkFlag } from './checks.js';
 import { detailsOf, invalidArgument, NoriError } from './errors.js';
 import type { Bytes, DeleteResult, KeyRange, ScanKey } from './types.js';
 
-interface PendingLimits {
+export interface PendingLimits {
   readonly pendingOperationsMax: number;
   readonly pendingBytesMax: number;
 }

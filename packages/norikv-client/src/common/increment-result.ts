@@ -1,7 +1,7 @@
 import { invalidArgument, type NoriError } from './errors.js';
 
 interface Run {
-  readonly hasEnded: boolean;
+  readonly hasReturned: boolean;
   failure: NoriError | undefined;
 }
 
@@ -55,7 +55,7 @@ export class IncrementResult {
   }
 
   #refuse(): undefined {
-    if (this.#run.hasEnded) return undefined;
+    if (this.#run.hasReturned) return undefined;
     throw (this.#run.failure ??= invalidArgument(
       'tx.increment returns no value, because the counter changes only at the commit. To number records, read the ' +
         'counter with tx.getJson and put the next number, or call db.increment before transact',

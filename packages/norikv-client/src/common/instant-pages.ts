@@ -1,5 +1,5 @@
 import { detailsOf, NoriError } from './errors.js';
-import { isLoss, Restarts } from './restarts.js';
+import { isUnresponsive, Restarts } from './restarts.js';
 import { FIRST_PAGE, type ScanPage, type ScanRange, type ScanSource } from './scan-pages.js';
 import { SnapshotPages, SnapshotView } from './snapshot.js';
 import { ignore, type ViewHost } from './view-reader.js';
@@ -45,10 +45,11 @@ export class InstantPages implements ScanSource {
         return isRestart ? { ...page, isRestart } : page;
       } catch (cause) {
         const error = cause as NoriError;
-        this.#close();
+        // Once entries were delivered, the caller may ask for the page again. It stops this source in the end.
+        if (this.#lastKey === undefined || this.#isStopped) this.#close();
         if (this.#isStopped) throw error;
         if (this.#lastKey === undefined && this.#restarts.allows(error, view !== undefined)) continue;
-        throw error.code === 'COMPACTED' || (view && isLoss(error)) ? this.#lost(error) : error;
+        throw error.code === 'COMPACTED' || (view && isUnresponsive(error)) ? this.#lost(error) : error;
       }
     }
   }
@@ -73,9 +74,10 @@ export class InstantPages implements ScanSource {
 
   #lost(cause: NoriError): NoriError {
     const lastKey = this.#lastKey;
+    const problem = cause.code === 'COMPACTED' ? 'lost its snapshot' : 'cannot reach its snapshot';
     const what = lastKey
-      ? 'The scan lost its snapshot. Scan again, or read current data after details.lastKey'
-      : `The ${this.#range.countOnly ? 'count' : 'scan'} lost its snapshot, also after starting again. Read current data`;
+      ? `The scan ${problem}. Scan again, or read current data after details.lastKey`
+      : `The ${this.#range.countOnly ? 'count' : 'scan'} ${problem}, also after starting again. Read current data`;
     const message = `${what} with snapshot: false. Cause: ${cause.message}`;
     return new NoriError(cause.code, message, { ...detailsOf(cause), lastKey }, { cause });
   }

@@ -2,10 +2,8 @@
 import { invalidArgument } from './errors.js';
 import { binaryText } from './key-order.js';
 import type { ScanRange } from './scan-pages.js';
-import type { Bytes, KeyRange } from './types.js';
+import type { Bytes } from './types.js';
 import { invalidKey } from './values.js';
-
-const BOUNDS = ['gte', 'gt', 'lte', 'lt'] as const;
 
 /** The first key after all those with a prefix, both as {@link binaryText}. */
 const successorOf = (prefix: string): string =>
@@ -16,14 +14,8 @@ export const checkPrefix = (prefix: Bytes | undefined): void => {
   if (prefix?.length === 0) throw invalidArgument('The prefix is empty. To select all keys, omit it');
 };
 
-/**
- * @param given the options from which `range` was converted
- * @throws NoriError `INVALID_ARGUMENT`
- */
-export const checkBounds = (range: ScanRange, given: KeyRange): void => {
-  // Beside a prefix a bound may be unset, as it is for the first page of a loop.
-  const unset = range.prefix.length === 0 && BOUNDS.find((name) => name in given && !given[name]?.length);
-  if (unset) throw invalidArgument(`${unset} is undefined or empty, so it bounds nothing. Add a prefix, or omit it`);
+/** A bound without the prefix is the caller's attempt at a relative bound. @throws NoriError `INVALID_ARGUMENT` */
+export const checkBounds = (range: ScanRange): void => {
   if ((range.start ?? range.end) === undefined) return;
   const [prefix, start = '', end] = [range.prefix, range.start, range.end].map((bound) => bound && binaryText(bound));
   const low = range.startExclusive ? 'gt' : 'gte';
@@ -36,10 +28,5 @@ export const checkBounds = (range: ScanRange, given: KeyRange): void => {
     );
   };
   if (start !== '' && !start.startsWith(prefix!)) refuseBound(low, range.start!);
-  if (end === undefined) return;
-  if (!end.startsWith(prefix!) && end !== successorOf(prefix!)) refuseBound(high, range.end!);
-  if (start <= end) return;
-  throw invalidArgument(
-    `${low} is above ${high}, which would select no key. The lower bound is ${low}, also with reverse`,
-  );
+  if (end && !end.startsWith(prefix!) && end !== successorOf(prefix!)) refuseBound(high, range.end!);
 };

@@ -1,6 +1,7 @@
 import { LIMITS } from 'norikv-protocol';
 import { checkCall, type RangeShapes } from './call-options.js';
 import { checkInteger, checkSignal, checkTimeout } from './checks.js';
+import type { Clock } from './client-scope.js';
 import { decodeCursor, encodeCursor, rangeFrom } from './page-cursor.js';
 import { checkBounds, checkPrefix } from './range-checks.js';
 import type { RowBuilders } from './rows.js';
@@ -18,10 +19,12 @@ type SourceOpener = (range: ScanRange, options: CountOptions) => ScanSource;
 /** Implements `scan`, `page` and `count` for clients, snapshots and transactions, which differ in their sources. */
 export class RangeReader {
   readonly #rows: RowBuilders;
+  readonly #clock: Clock;
   readonly #shapes: RangeShapes;
   readonly #open: SourceOpener;
 
-  constructor(rows: RowBuilders, shapes: RangeShapes, open: SourceOpener) {
+  constructor(rows: RowBuilders, clock: Clock, shapes: RangeShapes, open: SourceOpener) {
+    this.#clock = clock;
     this.#rows = rows;
     this.#shapes = shapes;
     this.#open = open;
@@ -29,8 +32,8 @@ export class RangeReader {
 
   scan(options: AnyScanOptions, extra: unknown): AnyScan {
     const range = this.#range('scan', options, extra);
-    const { limit } = options;
-    const total = limit === undefined ? Number.POSITIVE_INFINITY : checkInteger('limit', limit, 0, LIMITS.integerMax);
+    const { limit = Number.POSITIVE_INFINITY } = options;
+    const total = limit === Number.POSITIVE_INFINITY ? limit : checkInteger('limit', limit, 0, LIMITS.integerMax);
     return this.#iterate(range, options, total, toFormat(options.as));
   }
 
@@ -63,12 +66,18 @@ export class RangeReader {
     checkSignal(signal);
     const range = scanRange(options, this.#rows.toBytes);
     checkPrefix(prefix);
-    checkBounds(range, options);
+    checkBounds(range);
     return range;
   }
 
   #iterate(range: ScanRange, options: CountOptions, total: number, format: Format | undefined): AnyScan {
     const page = range.keysOnly ? LIMITS.scanLimitMax : LIMITS.scanLimitDefault;
-    return iterateScan(this.#open(range, options), range, { total, page, signal: options.signal, format });
+    return iterateScan(this.#open(range, options), range, {
+      clock: this.#clock,
+      total,
+      page,
+      signal: options.signal,
+      format,
+    });
   }
 }

@@ -4,10 +4,7 @@ const RESTARTS_MAX = 8;
 /** The share of its timeout after which a request gives up on the first snapshot. */
 const FIRST_TIMEOUT_SHARE = 1 / 4;
 
-const isUnresponsive = ({ code }: NoriError): boolean => code === 'UNAVAILABLE' || code === 'DEADLINE_EXCEEDED';
-
-/** Whether the error of a read in a snapshot means that the snapshot has ended, or that its node may have stopped. */
-export const isLoss = (error: NoriError): boolean => error.code === 'COMPACTED' || isUnresponsive(error);
+export const isUnresponsive = ({ code }: NoriError): boolean => code === 'UNAVAILABLE' || code === 'DEADLINE_EXCEEDED';
 
 /**
  * Decides when a read that has delivered nothing starts again in a new snapshot.

@@ -46,6 +46,13 @@ const notBytes = (name: string, given: unknown): NoriError => {
   return invalidArgument(`${name} must be a string or a Uint8Array, not ${kind}${hint}`);
 };
 
+/** Far above the limit, a key or value is refused before it is copied. A string has at least one byte per code unit. */
+const refuseHuge = (name: string, given: Bytes, limit: number, key?: Bytes): void => {
+  if (!(given?.length > 2 * limit)) return;
+  const size = `${typeof given === 'string' ? 'at least ' : ''}${given.length}`;
+  throw invalidKey(`The ${name} has ${size} bytes; the limit is ${limit}`, key);
+};
+
 /** Returns row builders that allocate from `memory`. */
 export const rowBuilders = (memory: Memory) => {
   /** Copies, because the caller may reuse or transfer its buffer before the row is sent or retried. */
@@ -71,6 +78,7 @@ export const rowBuilders = (memory: Memory) => {
   };
 
   const toKey = (key: Bytes): Uint8Array => {
+    refuseHuge('key', key, LIMITS.keyBytesMax);
     const bytes = toBytes('key', key);
     if (bytes.length < LIMITS.keyBytesMin) throw invalidArgument('The key is empty; it must have at least 1 byte');
     if (bytes.length > LIMITS.keyBytesMax) {
@@ -80,6 +88,7 @@ export const rowBuilders = (memory: Memory) => {
   };
 
   const toValue = (value: Bytes, key?: Bytes): Uint8Array => {
+    refuseHuge('value', value, LIMITS.valueBytesMax, key);
     const bytes = toBytes('value', value);
     if (bytes.length > LIMITS.valueBytesMax) {
       const message = `The value has ${bytes.length} bytes; the limit is ${LIMITS.valueBytesMax}`;

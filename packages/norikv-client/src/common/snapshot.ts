@@ -20,6 +20,8 @@ import type { SnapshotOptions } from './view-types.js';
 import { Wait } from './wait.js';
 
 const RENEW_MS = LIMITS.snapshotIdleMsMax / 4;
+/** A node keeps a renewed snapshot longest when it must make room. So a scan that is being consumed renews early. */
+const FIRST_RENEW_MS = 1_000;
 /** A scan whose consumer takes no entry for a day counts as abandoned, even if its iterator is still reachable. */
 const IDLE_RENEWALS_MAX = 86_400_000 / RENEW_MS;
 /** A snapshot that cannot be closed ends by itself, so nobody waits long for that. */
@@ -134,6 +136,7 @@ export class SnapshotPages implements ScanSource {
   #unsubscribe: (() => void) | undefined;
   #stopTimer: (() => void) | undefined;
   #idleRenewals = 0;
+  #entryCount = 0;
 
   /**
    * @param timeoutMs returns the timeout of the next page
@@ -169,10 +172,15 @@ export class SnapshotPages implements ScanSource {
       this.stop(cause);
       this.#onAbort();
     });
-    this.#renewLater();
+    const renewIfConsumed = (): void => {
+      if (this.#entryCount > 1 && !this.#view.isClosed) this.#view.renew();
+      this.#renewLater(RENEW_MS - FIRST_RENEW_MS);
+    };
+    this.#stopTimer = this.#host.scope.clock.after(FIRST_RENEW_MS, renewIfConsumed, { unref: true });
   }
 
   onEntry(): void {
+    this.#entryCount++;
     this.#idleRenewals = 0;
   }
 
@@ -187,7 +195,7 @@ export class SnapshotPages implements ScanSource {
     return ignore;
   }
 
-  #renewLater(): void {
+  #renewLater(delayMs = RENEW_MS): void {
     const renew = (): void => {
       if (this.#view.isClosed || ++this.#idleRenewals > IDLE_RENEWALS_MAX) {
         this.#unsubscribe?.();
@@ -196,7 +204,7 @@ export class SnapshotPages implements ScanSource {
       this.#view.renew();
       this.#renewLater();
     };
-    this.#stopTimer = this.#host.scope.clock.after(RENEW_MS, renew, { unref: true });
+    this.#stopTimer = this.#host.scope.clock.after(delayMs, renew, { unref: true });
   }
 }
 

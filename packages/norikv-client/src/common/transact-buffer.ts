@@ -2,6 +2,7 @@
 import type { TxnCheckFields, TxnWriteFields } from 'norikv-protocol';
 import { NoriError } from './errors.js';
 import { binaryText } from './key-order.js';
+import { bytesOfWrite, checkWriteBytes } from './txn-request.js';
 import { invalidKey, keyDetail, toText } from './values.js';
 
 type Increment = Extract<TxnWriteFields, { kind: 'increment' }>;
@@ -71,6 +72,7 @@ export class TransactBuffer {
   rejection: NoriError | undefined;
   /** For each checked key: whether it was put, deleted or incremented after its latest check. */
   #isWrittenSinceCheck: Map<string, boolean> | undefined;
+  #bytes = 0;
 
   check(check: TxnCheckFields): void {
     const id = binaryText(check.key);
@@ -88,7 +90,7 @@ export class TransactBuffer {
     }
   }
 
-  /** @throws NoriError `INVALID_ARGUMENT` if the write cannot follow the key's earlier one */
+  /** @throws NoriError `INVALID_ARGUMENT` if the write cannot follow the key's earlier one, or exceeds the limit */
   write(write: TxnWriteFields): void {
     const { key, kind } = write;
     const id = binaryText(key);
@@ -99,6 +101,9 @@ export class TransactBuffer {
       throw invalidKey(`${what}. Read first, and then put the result`, key);
     }
     this.writes.set(id, merged);
+    // The write stays, so that the commit fails too if the function catches the error.
+    this.#bytes += bytesOfWrite(merged) - (earlier ? bytesOfWrite(earlier) : 0);
+    checkWriteBytes(this.#bytes);
     // The write that replaces a touch or a put with keepTtl must fail for an absent key too.
     if (earlier !== undefined && needsKey(earlier) && !needsKey(merged)) this.#require({ kind: 'present', key });
     if (kind === 'touch') return;

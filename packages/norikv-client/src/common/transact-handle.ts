@@ -53,7 +53,7 @@ export class TransactHandle extends ViewReader {
   }
 
   check(...checks: TxnCheck[]): void {
-    this.#run.checkUsable();
+    this.#run.checkUsable('write');
     if (checks.length === 0) throw invalidArgument('tx.check takes a condition, as in tx.check(lock.check)');
     for (const check of this.#host.convert({ checks }).checks) this.#run.buffer.check(check);
   }
@@ -79,24 +79,19 @@ export class TransactHandle extends ViewReader {
   protected source(range: ScanRange): ScanSource {
     const run = this.#run;
     let pages: ScanSource['page'] | undefined;
-    const markUsed = run.expectUse();
     return {
       // A page that the function never reaches could still cause a conflict.
       isOnDemand: true,
       // A count that the function has not awaited may still need its later pages.
-      page: (token, limit) => {
-        markUsed();
-        return run.track((pages ??= run.scan(range))(token, limit));
-      },
+      page: (token, limit) => run.track((pages ??= run.scan(range))(token, limit)),
       onEntry: () => run.checkUsable(),
-      // A scan with a limit of 0 ends without a page.
-      stop: markUsed,
+      stop: ignore,
       stopWith: () => ignore,
     };
   }
 
   #write(given: Record<string, unknown>, options: object, shape: CallShape, extra: unknown): void {
-    this.#run.checkUsable();
+    this.#run.checkUsable('write');
     const checked = checkCall(options, shape, extra) as Record<string, unknown>;
     for (const name of shape.names) if (name in checked) given[name] = checked[name];
     this.#run.incrementResult?.refuseAmong(given);

@@ -54,31 +54,11 @@ const refuseUnawaited = (): never => {
 /** A getter under this key detects a spread, which reads an object's symbols. Other enumerations skip them. */
 const SPREAD = Symbol('await');
 
-/**
- * The promise that a read of `tx` returns. It guards against a forgotten `await`, which would commit a wrong value.
- *
- * It throws if it is compared, converted or spread. It also notes whether any code awaits or catches it, even at the
- * end of a chain of `then`. It is a subclass, because `await` does not call the `then` of a plain promise.
- */
-class WatchedRead<Result> extends Promise<Result> {
-  usage = { isUsed: false, isHandled: false };
-
-  [Symbol.toPrimitive](): never {
-    return refuseUnawaited();
-  }
-
-  // biome-ignore lint/suspicious/noThenProperty: it is a promise
-  override then<Value = Result, Caught = never>(
-    onValue?: ((value: Result) => Value | PromiseLike<Value>) | null,
-    onError?: ((error: unknown) => Caught | PromiseLike<Caught>) | null,
-  ): Promise<Value | Caught> {
-    this.usage.isUsed = true;
-    if (onError) this.usage.isHandled = true;
-    const next = super.then(onValue, onError) as WatchedRead<Value | Caught>;
-    next.usage = this.usage;
-    return next;
-  }
-}
+/** Makes the promise of a read throw if it is compared, converted or spread, which would commit a wrong value. */
+const UNAWAITED_GUARDS: PropertyDescriptorMap = {
+  [Symbol.toPrimitive]: { value: refuseUnawaited },
+  [SPREAD]: { enumerable: true, get: refuseUnawaited },
+};
 
 /**
  * One run of a `transact` function: its view, what it has read, and what it will write.
@@ -89,8 +69,7 @@ class WatchedRead<Result> extends Promise<Result> {
  *   changed since, so the function sees one state.
  * - A read becomes a condition of the commit before the function sees its result.
  * - A run with a failed request never commits, even if the function has caught the error.
- * - Nor does a run with a refused read that the function has neither awaited nor caught, or with a read whose promise
- *   it has never used.
+ * - After the function has returned, the reads that it has started may finish, but a write fails the run.
  */
 export class TransactRun {
   readonly buffer = new TransactBuffer();
@@ -100,6 +79,8 @@ export class TransactRun {
   failure: NoriError | undefined;
   /** The key or range of a `CONFLICT`. */
   contended: Uint8Array | undefined;
+  hasReturned = false;
+  /** The function has returned, and its reads have finished. */
   hasEnded = false;
   /** Set by the first increment. */
   incrementResult: IncrementResult | undefined;
@@ -108,8 +89,6 @@ export class TransactRun {
   readonly #host: ViewHost;
   readonly #limits: () => OperationOptions;
   readonly #queueHints: QueueHints;
-  readonly #refused: { readonly error: NoriError; readonly usage: WatchedRead<unknown>['usage'] }[] = [];
-  readonly #usages: WatchedRead<unknown>['usage'][] = [];
   readonly #reads = new Map<string, Promise<Read>>();
   readonly #readChecks = new Map<string, TxnCheckFields>();
   readonly #ranges: { readonly covered: KeyRangeFields; readonly range: ScanRange }[] = [];
@@ -124,9 +103,9 @@ export class TransactRun {
     this.#queueHints = queueHints;
   }
 
-  /** Throws if `tx` is used after the function has returned. A commit that is not sent yet then fails too. */
-  checkUsable(): void {
-    if (this.hasEnded) {
+  /** Throws if `tx` is used too late. A commit that is not sent yet then fails too. */
+  checkUsable(use: 'read' | 'write' = 'read'): void {
+    if (use === 'write' ? this.hasReturned : this.hasEnded) {
       const error = invalidArgument(
         'tx was used after its transaction ended, so this call had no effect. The other writes may have been ' +
           'committed, unless transact fails too. Await all uses of tx inside the function',
@@ -139,34 +118,10 @@ export class TransactRun {
 
   /** Wraps a read for the function. Its conflict must not become an unhandled rejection while another is awaited. */
   track<Result>(read: Promise<Result>): Promise<Result> {
-    const watched = new WatchedRead<Result>((resolve, reject) => void read.then(resolve, reject));
-    Object.defineProperty(watched, SPREAD, { enumerable: true, get: refuseUnawaited });
     const remove = (): boolean => this.pending.delete(ended);
-    const ended: Promise<unknown> = Promise.prototype.then.call(watched, remove, (error: NoriError) => {
-      this.#refused.push({ error, usage: watched.usage });
-      remove();
-    });
+    const ended: Promise<unknown> = read.then(remove, remove);
     this.pending.add(ended);
-    this.#usages.push(watched.usage);
-    return watched;
-  }
-
-  /** For a scan, which must be iterated before the run may write. Returns the function that notes its use. */
-  expectUse(): () => void {
-    const usage = { isUsed: false, isHandled: false };
-    this.#usages.push(usage);
-    return () => {
-      usage.isUsed = true;
-    };
-  }
-
-  /** The error of a read whose failure the function cannot have seen, or that it has not awaited before a write. */
-  get ignoredError(): NoriError | undefined {
-    const refusal = this.#refused.find(({ usage }) => !usage.isHandled)?.error;
-    if (refusal !== undefined || this.buffer.writes.size === 0 || this.#usages.every(({ isUsed }) => isUsed))
-      return refusal;
-    // As in `if (tx.get(key))`, which is always true.
-    return invalidArgument('A read of tx was never awaited, so nothing was written. Add await');
+    return Object.defineProperties(read, UNAWAITED_GUARDS);
   }
 
   /** Returns copies, because the function may modify them. */

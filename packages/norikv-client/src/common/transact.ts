@@ -42,14 +42,15 @@ export const runTransact = async <Result>(
   work: (tx: Transaction) => Result | PromiseLike<Result>,
   {
     maxAttempts,
-    timeoutMs = host.scope.timeoutMs,
+    timeoutMs: givenTimeoutMs = host.scope.timeoutMs,
     signal,
   }: Pick<TransactOptions, 'maxAttempts' | 'timeoutMs' | 'signal'>,
 ): Promise<Committed<Result>> => {
   if (typeof work !== 'function') throw invalidArgument('transact takes a function: transact(async (tx) => { … })');
   const { clock, guard } = host.scope;
   const attemptsMax = toMaxAttempts(maxAttempts);
-  const deadlineMs = clock.now() + checkTimeout(timeoutMs);
+  const timeoutMs = checkTimeout(givenTimeoutMs);
+  const deadlineMs = clock.now() + timeoutMs;
   const wait = new Wait(clock);
   let run: TransactRun;
   let conflict: NoriError | undefined;
@@ -81,22 +82,21 @@ export const runTransact = async <Result>(
     try {
       return await guard.run('transact', () => work(new TransactHandle(host, current) as unknown as Transaction));
     } finally {
-      current.hasEnded = true;
+      current.hasReturned = true;
     }
   };
   const attempt = async (): Promise<Result> => {
     const result = await wait.for(call(run));
-    const unfinished = [...run.pending, ...unfinishedIn(result)];
-    if (unfinished.length > 0) {
-      // Code that waits for these may still try to write, as after `forEach(async …)`. That fails the run.
-      const ended = Promise.all(unfinished);
-      if (run.failure === undefined) await wait.for(ended).then(() => wait.sleep(0));
-      else ended.catch(ignore);
+    // Code that waits for these may read on, or try to write, as after `forEach(async …)`. A write fails the run.
+    for (let left = [...run.pending, ...unfinishedIn(result)]; left.length > 0; left = [...run.pending]) {
+      const ended = Promise.all(left);
+      if (run.failure !== undefined) {
+        ended.catch(ignore);
+        break;
+      }
+      await wait.for(ended).then(() => wait.sleep(0));
     }
-    run.failure ??= run.ignoredError;
-    if (run.failure === undefined && result instanceof Error) {
-      throw invalidArgument('The function returned an error, so the transaction was not applied. Throw it instead');
-    }
+    run.hasEnded = true;
     if (run.failure === undefined && run.buffer.writes.size + run.buffer.checks.length > 0) {
       // A commit that the deadline interrupts has an unknown outcome, so stop while the outcome is certain.
       timeLeft(Math.min(4 * commitMs, timeoutMs / 4));
@@ -128,7 +128,7 @@ export const runTransact = async <Result>(
         };
         return { result, versionOf };
       } catch (error) {
-        run.hasEnded = true;
+        run.hasReturned = run.hasEnded = true;
         const code = run.failure?.code;
         if (conflict && error === run.failure && code === 'DEADLINE_EXCEEDED') throw timedOut();
         // After a conflict, the function's own exception may only wrap it.

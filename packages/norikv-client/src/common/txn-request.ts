@@ -20,14 +20,14 @@ const toInt64 = (name: string, value: unknown): bigint => {
 /** With a number as `by`, the bounds keep the result within the integers that a number represents exactly. */
 const toIncrement = (key: Uint8Array, { by = 1, min, max, ttlMs }: Increment): TxnWriteFields => {
   const isNumber = typeof by !== 'bigint';
-  const toBound = (name: string, bound: unknown, fallback: bigint): bigint | undefined => {
-    if (bound === undefined) return isNumber ? fallback : undefined;
+  const toBound = (name: string, bound: unknown, unbounded: number, fallback: bigint): bigint | undefined => {
+    if (bound === undefined || bound === unbounded) return isNumber ? fallback : undefined;
     const value = toInt64(name, bound);
     if (!isNumber || (value >= SAFE_MIN && value <= SAFE_MAX)) return value;
     throw invalidArgument(`${name} is ${valueText(bound)}, beyond the exact range of a number; pass a bigint as by`);
   };
-  const low = toBound('min', min, SAFE_MIN);
-  const high = toBound('max', max, SAFE_MAX);
+  const low = toBound('min', min, Number.NEGATIVE_INFINITY, SAFE_MIN);
+  const high = toBound('max', max, Number.POSITIVE_INFINITY, SAFE_MAX);
   if (low !== undefined && high !== undefined && low > high) throw invalidArgument(`min ${low} is above max ${high}`);
   return { kind: 'increment', key, by: toInt64('by', by), min: low, max: high, ttlMs: toTtl(ttlMs) };
 };
@@ -35,6 +35,15 @@ const toIncrement = (key: Uint8Array, { by = 1, min, max, ttlMs }: Increment): T
 const toTouchTtl = (ttlMs: number | null | undefined): number => {
   if (ttlMs === undefined) throw invalidArgument('touch needs ttlMs: milliseconds from now, or null for no expiry');
   return ttlMs === null ? 0 : toTtl(ttlMs);
+};
+
+export const bytesOfWrite = (write: TxnWriteFields): number =>
+  write.key.length + (write.kind === 'put' ? write.value.length : 0);
+
+/** Stops a transaction at the size limit, before its remaining values are copied. */
+export const checkWriteBytes = (bytes: number): void => {
+  if (bytes <= LIMITS.requestBytesMax) return;
+  throw invalidArgument(`The transaction has at least ${bytes} bytes; the request limit is ${LIMITS.requestBytesMax}`);
 };
 
 /** Returns the function that validates and converts a transaction. It throws `INVALID_ARGUMENT`. */
@@ -84,7 +93,14 @@ export const txnConverter = ({ toKey, toValue }: RowBuilders): ((txn: Txn) => Tx
       const limit = LIMITS.txnOperationsMax;
       throw invalidArgument(`The transaction has ${count} checks, reads and writes; the limit is ${limit}`);
     }
+    let bytes = 0;
+    const toCountedWrite = (given: TxnWrite, at: number): TxnWriteFields => {
+      const write = toWrite(given, at);
+      bytes += bytesOfWrite(write);
+      checkWriteBytes(bytes);
+      return write;
+    };
     // Spreading turns the holes of a sparse array into undefined, which is rejected.
-    return { checks: [...checks].map(toCheck), reads: [...reads].map(toRead), writes: [...writes].map(toWrite) };
+    return { checks: [...checks].map(toCheck), reads: [...reads].map(toRead), writes: [...writes].map(toCountedWrite) };
   };
 };

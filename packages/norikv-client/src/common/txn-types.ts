@@ -11,9 +11,9 @@ export type TxnCheck =
 export interface Increment<By extends number | bigint = number | bigint> {
   /** The amount to add. The result has the same type. Default: 1. */
   readonly by?: By | undefined;
-  /** The lowest allowed result. Unless `by` is a bigint, it is at least −(2^53 − 1), which is the default. */
+  /** The lowest allowed result, or `-Infinity`. Unless `by` is a bigint, it is at least −(2^53 − 1), which is the default. */
   readonly min?: number | bigint;
-  /** The highest allowed result. Unless `by` is a bigint, it is at most 2^53 − 1, which is the default. */
+  /** The highest allowed result, or `Infinity`. Unless `by` is a bigint, it is at most 2^53 − 1, which is the default. */
   readonly max?: number | bigint;
   /** The time to live in milliseconds, if the increment creates the key. An existing key keeps its expiry. */
   readonly ttlMs?: number | undefined;

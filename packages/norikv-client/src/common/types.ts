@@ -70,13 +70,13 @@ export interface CurrentReadOptions extends OperationOptions {
 
 /** Options of `put`. */
 export interface PutOptions extends OperationOptions {
-  /** The time to live in milliseconds, a positive integer. Default: no expiry. */
+  /** The time to live in milliseconds, rounded up. Default: no expiry. */
   readonly ttlMs?: number | undefined;
   /** Keep the key's expiry, instead of a `ttlMs`. The write fails if the key does not exist. */
   readonly keepTtl?: boolean | undefined;
   /** Write only if the key does not exist; otherwise `ALREADY_EXISTS`. */
   readonly ifAbsent?: boolean;
-  /** Write only if the key has this version; otherwise `VERSION_MISMATCH`. */
+  /** Write only if the key has this version; otherwise `VERSION_MISMATCH`. It may be undefined only with `ifAbsent`. */
   readonly ifVersion?: VersionLike;
 }
 
@@ -165,11 +165,11 @@ export interface KeyRange {
   readonly prefix?: Bytes;
   /** Only keys greater than or equal to this one. */
   readonly gte?: Bytes | undefined;
-  /** Only keys greater than this one. Cannot be combined with `gte`. */
+  /** Only keys greater than this one. Beside `gte`, the narrower applies. */
   readonly gt?: Bytes | undefined;
   /** Only keys less than or equal to this one. */
   readonly lte?: Bytes | undefined;
-  /** Only keys less than this one. Cannot be combined with `lte`. */
+  /** Only keys less than this one. Beside `lte`, the narrower applies. */
   readonly lt?: Bytes | undefined;
 }
 

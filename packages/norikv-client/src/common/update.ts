@@ -17,7 +17,7 @@ import type {
   UpdateAction,
   UpdateOptions,
 } from './types.js';
-import { decodeValue, encodeJson, invalidKey, keyDetail } from './values.js';
+import { decodeValue, encodeJson, keyDetail } from './values.js';
 
 const BACKOFF_MIN_MS = 4;
 const BACKOFF_MAX_MS = 100;
@@ -135,12 +135,6 @@ export const jsonUpdater = <T>(key: Bytes, updater: ActionUpdater<T, T>): Update
     const value = await updater(current);
     // The loop explains a missing result.
     if (value === KEEP || value === DELETE || value === undefined) return value as UpdateAction;
-    const text = encodeJson(key, value);
-    if (typeof current !== 'object' || current === null || /^[[{]/.test(text)) return text;
-    throw invalidKey(
-      'The update function returned null or a scalar for an object or array, and it was not written. Return the whole ' +
-        'value, KEEP or DELETE. To change its type, use update',
-      key,
-    );
+    return encodeJson(key, value);
   };
 };

@@ -101,10 +101,6 @@ export const decodeKeyed = (entry: Keyed, format: Format | undefined): { readonl
 
 /** Encodes the value of every JSON write. @throws NoriError `INVALID_ARGUMENT` */
 export const encodeJson = (key: Bytes, value: unknown): string => {
-  const entry = value as Partial<GetResult> | null | undefined;
-  if (entry?.version?.term !== undefined && entry.version.index !== undefined && 'value' in entry) {
-    throw invalidKey('The value is an entry, and was not written. Pass its value, or wrap it as { entry }', key);
-  }
   try {
     return stringifyJson(value);
   } catch (cause) {

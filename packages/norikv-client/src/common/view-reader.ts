@@ -80,7 +80,9 @@ export abstract class ViewReader {
   constructor(host: ViewHost, shapes: ViewShapes) {
     this.#host = host;
     this.#shapes = shapes;
-    this.#ranges = new RangeReader(host.rows, shapes, (range, options) => this.source(range, options));
+    this.#ranges = new RangeReader(host.rows, host.scope.clock, shapes, (range, options) =>
+      this.source(range, options),
+    );
   }
 
   protected abstract read(keys: readonly Uint8Array[], options: OperationOptions): Promise<Found[]>;

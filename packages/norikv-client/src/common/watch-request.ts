@@ -27,10 +27,10 @@ const toPrefix = (prefix: Bytes): Uint8Array => {
   throw invalidArgument(`The prefix has ${bytes.length} bytes; the limit is ${LIMITS.keyBytesMax}`);
 };
 
-const listOf = (name: string, one: Bytes | undefined, many: readonly Bytes[] | undefined): Bytes[] => {
-  if (many?.length === 0) throw invalidArgument(`${name} is empty. Omit it; a watch that names nothing has all keys`);
-  return [...(one === undefined ? [] : [one]), ...checkArray(name, many)];
-};
+const listOf = (name: string, one: Bytes | undefined, many: readonly Bytes[] | undefined): Bytes[] => [
+  ...(one === undefined ? [] : [one]),
+  ...checkArray(name, many),
+];
 
 /** Accepts a cursor as programs store it: with a line break, or as null before the first one was saved. */
 const toCursor = (cursor: unknown, initial: boolean): string => {
@@ -48,6 +48,8 @@ export const toWatchRequest = (options: WatchOptions): WatchRequest => {
   const keys = listOf('keys', options.key, options.keys);
   const prefixes = listOf('prefixes', options.prefix, options.prefixes);
   const count = keys.length + prefixes.length;
+  if (count === 0 && (options.keys ?? options.prefixes) !== undefined)
+    throw invalidArgument('The list of keys or prefixes is empty. Omit it; a watch that names nothing has all keys');
   if (count > LIMITS.watchRangesMax) {
     throw invalidArgument(`The watch has ${count} keys and prefixes; the limit is ${LIMITS.watchRangesMax}`);
   }

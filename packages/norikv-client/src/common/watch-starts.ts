@@ -46,7 +46,8 @@ export class WatchStarts {
     send: (timeoutMs: number) => Promise<Result>,
   ): Promise<Result> {
     const { clock } = this.#scope;
-    const deadlineMs = clock.now() + checkTimeout(timeoutMs);
+    const wholeMs = checkTimeout(timeoutMs);
+    const deadlineMs = clock.now() + wholeMs;
     return new Promise((resolve, reject) => {
       const end = (): void => {
         this.#queue.delete(write);
@@ -56,14 +57,14 @@ export class WatchStarts {
       const write = {
         send: (): void => {
           end();
-          resolve((async () => send(Math.min(timeoutMs, Math.max(1, Math.ceil(deadlineMs - clock.now())))))());
+          resolve((async () => send(Math.min(wholeMs, Math.max(1, Math.ceil(deadlineMs - clock.now())))))());
         },
       };
       const leave = this.#scope.join('write', checkSignal(signal), (error) => {
         end();
         reject(error);
       });
-      const stopTimer = clock.after(timeoutMs / 2, () => this.#failAheadOf(write));
+      const stopTimer = clock.after(wholeMs / 2, () => this.#failAheadOf(write));
       this.#queue.add(write);
     });
   }

@@ -235,12 +235,12 @@ export class NoriClient extends BaseClient {
     { context = this.#context, origin, onCall }: CallSettings<Result> = {},
   ): Promise<Result> {
     checkSignal(signal);
-    if (timeoutMs !== undefined) checkTimeout(timeoutMs);
+    const wholeMs = timeoutMs === undefined ? undefined : checkTimeout(timeoutMs);
     if (context.isClosed) throw new NoriError('CLIENT_CLOSED', 'The client is closed');
     if (signal?.aborted) {
       throw new NoriError('CANCELLED', 'The operation was cancelled before it was sent', {}, { cause: signal.reason });
     }
-    const call = new Call(context, rpc, timeoutMs, traceparent, origin);
+    const call = new Call(context, rpc, wholeMs, traceparent, origin);
     onCall?.(call);
     if (signal === undefined) return call.promise;
     this.#aborts.add(signal, call);

@@ -3,9 +3,10 @@ import { runInNewContext } from 'node:vm';
 import fc from 'fast-check';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { BaseClient } from '../../src/common/base-client.js';
-import { CLIENT_READS, checkCall, PUT } from '../../src/common/call-options.js';
-import { unpooledRows } from '../../src/common/rows.js';
+import { CLIENT_READS, checkCall, PUT, WATCH } from '../../src/common/call-options.js';
+import { rowBuilders, unpooledRows } from '../../src/common/rows.js';
 import { Transactions } from '../../src/common/transactions.js';
+import { txnConverter } from '../../src/common/txn-request.js';
 import { Credentials, formatVersion, NoriClient, parseVersion } from '../../src/index.js';
 import { KeyvNori } from '../../src/keyv.js';
 import { NoriClient as WebClient } from '../../src/web.js';
@@ -17,8 +18,9 @@ const EMPTY = [undefined, null, '', new Uint8Array(0)];
 const PREFIX = { prefix: EMPTY };
 const VERSION = { ifVersion: [undefined, null, '', {}] };
 const CONDITIONS = { ...VERSION, ifAbsent: [undefined, null, ''] };
-const BOUNDS = { by: [undefined, null], min: [undefined, null], max: [undefined, null] };
+const BOUNDS = { by: [null], min: [undefined, null], max: [undefined, null] };
 const RANGE = { ...PREFIX, gt: EMPTY, gte: EMPTY, lt: EMPTY, lte: EMPTY };
+const READ_RANGE = { ...PREFIX, gt: [null], gte: [null], lt: [null], lte: [null] };
 const WATCHED = {
   ...PREFIX,
   key: EMPTY,
@@ -35,9 +37,9 @@ const READS = {
   getString: last({}, 'k'),
   getJson: last({}, 'k'),
   getMany: last({}, ['k']),
-  scan: last(RANGE),
-  page: last(RANGE),
-  count: last(RANGE),
+  scan: last(READ_RANGE),
+  page: last(READ_RANGE),
+  count: last(READ_RANGE),
 };
 const touch = (absent) => [[(options) => ['k', { ttlMs: 1, ...options }], absent]];
 const CLIENT = {
@@ -208,6 +210,59 @@ test('the options of a put also serve a get, and its TTL a delete', async () => 
   expect(await db.getString('k', { ...options, ifAbsent: true })).toBe('v');
   await expect(db.delete('k', { ...options, ifAbsent: true })).rejects.toThrow('no option "ifAbsent"');
   expect(await db.delete('k', options)).toMatchObject({ deleted: true });
+});
+
+test('an option may be undefined beside another one that restricts the call', () => {
+  for (const options of [
+    { ifVersion: undefined, ifAbsent: true },
+    { ifVersion: version, ifAbsent: undefined },
+  ])
+    expect(checkCall(options, PUT)).toBe(options);
+  for (const ifAbsent of [undefined, false])
+    expect(() => checkCall({ ifVersion: undefined, ifAbsent }, PUT)).toThrow('undefined');
+  new ScriptedClient().watch(checkCall({ key: undefined, keys: [], prefix: 'a' }, WATCH));
+  expect(() => checkCall({ key: undefined, prefix: undefined }, WATCH)).toThrow('undefined');
+});
+
+test('a computed duration may have a fraction, and a limit may be infinite', async () => {
+  const node = await startNode();
+  const db = await connect(node);
+  for (const timeoutMs of [5000.5, Number.POSITIVE_INFINITY]) await db.put('k', 'v', { ttlMs: 1500.25, timeoutMs });
+  expect(node.rows.map(({ ttlMs }) => ttlMs)).toEqual([1501, 1501]);
+  const unbounded = { by: undefined, min: Number.NEGATIVE_INFINITY, max: Number.POSITIVE_INFINITY };
+  const convert = (options) => txnConverter(unpooledRows)({ writes: [{ type: 'increment', key: 'n', ...options }] });
+  expect(convert(unbounded)).toEqual(convert({}));
+  expect(() => convert({ max: Number.NEGATIVE_INFINITY })).toThrow('max is');
+});
+
+test('an oversized call is refused before its values are copied', async () => {
+  const db = await connect(await startNode());
+  const megabyte = new Uint8Array(2 ** 20);
+  let reads = 0;
+  const writes = Array.from({ length: 1000 }, (_, at) => ({
+    type: 'put',
+    key: `k${at}`,
+    get value() {
+      reads++;
+      return megabyte;
+    },
+  }));
+  for (const [call, message, readsMax] of [
+    [() => db.batch(writes), 'request limit', 10],
+    [() => db.txn({ writes }), 'request limit', 10],
+    [() => db.transact((tx) => writes.map(({ key, value }) => tx.put(key, value))), 'request limit', 10],
+    [() => db.batch(writes, { atomic: false }), 'pendingBytesMax', 300],
+    [() => db.batch(new Array(1_000_000).fill(writes[0])), '1000000 operations', 2],
+  ]) {
+    reads = 0;
+    await expect(call()).rejects.toThrow(message);
+    expect(reads).toBeLessThanOrEqual(readsMax);
+  }
+  const copy = vi.fn();
+  const { toValue } = rowBuilders({ copy, encode: copy });
+  for (const value of [new Uint8Array(2 ** 22), 'x'.repeat(2 ** 22)])
+    expect(() => toValue(value)).toThrow('4194304 bytes');
+  expect(copy).not.toHaveBeenCalled();
 });
 
 test('surplus arguments that ask for nothing are accepted', async () => {

@@ -201,7 +201,7 @@ test.each(['COMPACTED', 'abort', 'return', 'close'] as const)('%s ends a pending
 });
 
 test.each<[object, RegExp]>([
-  [{ keys: [] }, /keys is empty/],
+  [{ keys: [] }, /keys or prefixes is empty/],
   [{ key: '' }, /key is empty/],
   [{ keys: 'a' }, /keys must be an array/],
   [{ prefixes: new Array(1025).fill('a') }, /limit is 1024/],

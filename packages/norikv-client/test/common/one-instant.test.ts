@@ -201,6 +201,52 @@ describe('a scan', () => {
     await runtime.advance(3_600_000);
     expect(txns()).toHaveLength(241);
   });
+
+  test('renews its snapshot early while it is being consumed', async () => {
+    const { db, runtime, page, txns } = start();
+    page.mockImplementation(async (request) => ({ ...pageOf(request), nextToken: utf8('next') }));
+    const scan = db.scan();
+    await scan.next();
+    await scan.next();
+    await runtime.advance(1000);
+    expect(txns()).toMatchObject([{ view, reads: [] }]);
+    await scan.return();
+  });
+
+  test.each([true, false])('repeats a prefetch whose time the consumer has used (snapshot: %s)', async (snapshot) => {
+    const { db, runtime, page, pages } = start();
+    page.mockImplementationOnce(async (request) => pageOf(request));
+    page.mockRejectedValueOnce(error('DEADLINE_EXCEEDED'));
+    const scan = db.scan({ snapshot });
+    await scan.next();
+    runtime.pausedMs += 60_000;
+    expect(await keysOf(scan)).toBe('bcdef');
+    expect(pages().map((sent) => sent.view)).toEqual(snapshot ? [undefined, view, view] : new Array(3).fill(undefined));
+  });
+
+  test('lets timers run if its consumer blocks, and only then', async () => {
+    const { db, runtime, page } = start();
+    const entries = Array.from({ length: 100 }, () => ({ ...found, key: utf8('k') }));
+    page.mockImplementation(async (request) => ({ ...pageOf(request), entries }));
+    const takenBeforeTimers = async (blockMs: number) => {
+      let taken = 0;
+      const consume = async () => {
+        for await (const _ of db.scan()) {
+          taken++;
+          runtime.pausedMs += blockMs;
+        }
+      };
+      const consumed = consume();
+      await new Promise(setImmediate);
+      const early = taken;
+      await runtime.advance(1000);
+      await consumed;
+      expect(taken).toBe(200);
+      return early;
+    };
+    expect(await takenBeforeTimers(0)).toBe(200);
+    expect(await takenBeforeTimers(12)).toBeLessThan(15);
+  });
 });
 
 describe('a count', () => {

@@ -38,32 +38,13 @@ test('a function that throws or returns no value writes nothing', async () => {
   expect(puts()).toEqual([]);
 });
 
-test('updateJson refuses a scalar in place of an object or array', async () => {
-  const { db, puts } = await start();
-  await db.putJson('list', []);
-  await db.putJson('record', { n: 1 });
-  const invalid = [
-    db.updateJson('list', (list) => list.push(1)),
-    ...['text', true, 1n, null, new Date()].map((n) => db.updateJson('record', (record) => (record.n = n))),
-  ];
-  for (const error of await Promise.all(invalid.map(failure))) expect(error.message).toContain('whole value');
-  expect(puts()).toHaveLength(2);
-  await db.updateJson('list', () => ({}), { ttlMs: null });
-});
-
-test('a JSON write refuses an entry in place of its value', async () => {
-  const { db, puts } = await start();
-  await db.putJson('k', { value: 1, version: 2 });
-  const entry = await db.get('k', { as: 'json' });
-  const calls = [
-    async () => db.putJson('k', entry),
-    async () => db.putJson('k', { ...entry, n: 1 }),
-    () => db.updateJson('k', () => entry),
-    () => db.transact((tx) => tx.putJson('k', entry)),
-  ];
-  for (const call of calls) await expect(call()).rejects.toThrow('Pass its value');
-  expect(puts()).toHaveLength(1);
-  await db.putJson('k', { entry });
+test('a JSON write stores any value, whatever the key holds', async () => {
+  const { db } = await start();
+  await db.putJson('flag', { percent: 10 });
+  const audit = { by: 'job', ...(await db.get('flag', { as: 'json' })) };
+  await db.putJson('audit', audit);
+  await db.updateJson('flag', () => false, { ttlMs: null });
+  expect([await db.getJson('flag'), await db.getJson('audit')]).toEqual([false, audit]);
 });
 
 test('an unknown outcome is not repeated', async () => {

@@ -57,16 +57,15 @@ const start = () => {
 };
 
 describe('transact', () => {
-  test('refuses a function that returns an error, but not one that returns data', async () => {
-    const { db, sent } = start();
-    const record = { type: 'delete', key: 'a' };
-    expect(await db.transact(() => record)).toBe(record);
-    const failing = db.transact((tx) => {
-      tx.delete('a');
-      return new RangeError('no funds');
-    });
-    await expect(failing).rejects.toThrow('returned an error');
-    expect(sent()).toEqual([]);
+  test('commits whatever the function returns, also an error', async () => {
+    const { db, commits } = start();
+    const error = new RangeError('wrong password');
+    const login = (tx) => {
+      tx.increment('failures');
+      return error;
+    };
+    expect(await db.transact(login)).toBe(error);
+    expect(commits()).toHaveLength(1);
   });
 
   test('gets of one tick share the request that opens the view, and are not repeated', async () => {
@@ -247,39 +246,39 @@ describe('transact', () => {
     expect(commits()).toHaveLength(2);
   });
 
-  test('a refused read fails the run unless the function has awaited or caught it', async () => {
+  test('a read that the function starts and does not need fails nothing', async () => {
     const { db, settled, commits } = start();
-    const run = (use) =>
-      settled(
-        db.transact(async (tx) => {
-          tx.increment('n');
-          await use(tx);
-        }),
-      );
-    for (const use of [
-      (tx) => void tx.get('n'),
-      (tx) => void tx.page(),
-      (tx) => void tx.count({ prefx: 'a' }),
-      (tx) => void tx.getMany('a'),
-      async (tx) => void [tx.getJson('n'), await tx.get('a')],
-      (tx) => void Promise.prototype.then.call(tx.get('n').then(String), undefined, String),
-    ]) {
-      expect(await run(use)).toMatchObject({ code: 'INVALID_ARGUMENT' });
+    const starts = [
+      (tx) => tx.getJson('a'),
+      (tx) => tx.get('n'),
+      (tx) => tx.get('a', { withExpiry: true }),
+      (tx) => tx.page({ prefix: 'a', limit: 5 }),
+      (tx) => tx.count({ prefix: 'a' }),
+      (tx) => tx.scan({ prefix: 'a' }),
+      (tx) => Array.fromAsync(tx.scan({ prefix: 'a' })),
+      async (tx) => tx.get(`user:${await tx.getString('a')}`),
+    ];
+    for (const startRead of starts) {
+      const work = (tx) => {
+        tx.increment('n');
+        startRead(tx);
+      };
+      expect(await settled(db.transact(work), 10)).toBeUndefined();
     }
+    expect(commits()).toHaveLength(starts.length);
+  });
+
+  test('a write that follows such reads fails the run', async () => {
+    const { db, settled, commits } = start();
+    const copy = async (tx) => tx.putJson('c', await tx.getJson(`user:${await tx.getString('a')}`));
+    const work = (tx) => {
+      tx.delete('b');
+      copy(tx).catch(() => {});
+    };
+    expect(await settled(db.transact(work), 10)).toMatchObject({
+      message: expect.stringContaining('tx was used after'),
+    });
     expect(commits()).toEqual([]);
-    for (const use of [
-      (tx) => void tx.get('n').catch(String),
-      (tx) => void tx.get('n').then(String).catch(String),
-      (tx) => Promise.allSettled([tx.get('n')]),
-      async (tx) => {
-        const late = tx.get('n');
-        await tx.get('a');
-        await expect(async () => await late).rejects.toThrow(/Read first/);
-      },
-    ]) {
-      expect(await run(use)).toBeUndefined();
-    }
-    expect(commits()).toHaveLength(4);
   });
 
   test('a result that stands for unfinished work commits nothing', async () => {
@@ -370,28 +369,12 @@ describe('transact', () => {
     expect(JSON.stringify({ leaked })).toBe('{}');
   });
 
-  test('a run that writes must have iterated each of its scans, and may test the result of a touch', async () => {
+  test('a run may test the result of a touch', async () => {
     const { db, commits } = start();
-    const unread = async (tx) => {
-      if (!tx.scan({ prefix: 'a' }).length) tx.delete('b');
-    };
-    await expect(db.transact(unread)).rejects.toThrow('never awaited');
     await db.transact(async (tx) => {
-      for await (const _ of tx.scan({ prefix: 'a', limit: 0 })) tx.delete('b');
       if (!(await tx.touch('a', { ttlMs: 1000 }))) tx.put('a', 'fresh');
     });
     expect(commits()).toMatchObject([{ writes: [{ kind: 'touch' }] }]);
-  });
-
-  test('a run that writes must have awaited each of its reads', async () => {
-    const { db, commits } = start();
-    const work = async (tx) => {
-      const found = tx.get('a');
-      await tx.get('b');
-      if (found) tx.delete('b');
-    };
-    await expect(db.transact(work)).rejects.toThrow('never awaited');
-    expect(commits()).toEqual([]);
   });
 
   test('a bound or a condition is never dropped silently', async () => {
@@ -407,21 +390,18 @@ describe('transact', () => {
   });
 });
 
-test('a bound must have the prefix, and the lower one must not be above the upper one', async () => {
+test('a bound must have the prefix, but may be unset or beyond the other one', async () => {
   const { db, page } = start();
   for (const range of [
     { prefix: 'a:', gte: '5' },
     { prefix: 'a:', lt: 'b' },
-    { gt: 'b', lte: 'a' },
   ]) {
-    await expect(db.count(range)).rejects.toThrow(/lacks the prefix|is above/);
+    await expect(db.count(range)).rejects.toThrow('lacks the prefix');
   }
   expect(page).not.toHaveBeenCalled();
-  await expect(db.page({ gte: undefined, reverse: true })).rejects.toThrow('gte is undefined');
   await db.count({ prefix: 'a', gte: undefined, lt: undefined });
-  for (const range of [{ gt: undefined, lt: 'b' }, { gte: '' }, { lt: new Uint8Array(0), reverse: true }]) {
-    await expect(db.page(range)).rejects.toThrow('Add a prefix');
-  }
+  for (const range of [{ gt: undefined }, { gte: '' }, { lt: '' }, { gt: 'b', lte: 'a' }])
+    expect(await db.count(range)).toBe(6);
   await db.count({ gt: 'a', lt: 'a' });
   await db.count({ prefix: 'a\u00e9', gt: '', lt: 'a\u00ea' });
   await db.count({ prefix: Uint8Array.of(1, 255), lt: Uint8Array.of(2) });

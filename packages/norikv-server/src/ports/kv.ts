@@ -97,6 +97,8 @@ export interface ScanQuery extends ScanSelection {
   readonly openSnapshot?: boolean | undefined;
   /** With `openSnapshot`: no page follows one that reaches the limit. */
   readonly limitIsTotal?: boolean | undefined;
+  /** The caller neither renews nor closes the scan's snapshot, and may never ask for another page. */
+  readonly mayBeAbandoned?: boolean | undefined;
   /** See {@link TxnRequest.user}. Set only with `view` or `openSnapshot`. */
   readonly user?: string | undefined;
   /** Set by admission. */

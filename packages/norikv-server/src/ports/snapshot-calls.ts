@@ -2,6 +2,9 @@
 import type { GroupId } from '../domain/cluster/groups.js';
 import type { StoredValue } from './stored-value.js';
 
+/** How sure it is that the caller of a read comes back. An SDK renews the snapshot of its scan, and closes it. */
+export const PRIORITY = { firstPage: 0, laterRead: 1, sdkScan: 2, renewal: 3 } as const;
+
 /** One caller's reference to a cut, which several callers may share. */
 export interface Handle {
   readonly id: string;
@@ -9,6 +12,8 @@ export interface Handle {
   readonly implicit?: boolean;
   /** The caller has asked for `lease`. */
   readonly trustsLease?: boolean;
+  /** In a read: one of {@link PRIORITY}. */
+  readonly priority?: number;
 }
 
 /** Names one caller's snapshot to a pinner. */

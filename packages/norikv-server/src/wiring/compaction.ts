@@ -26,7 +26,7 @@ const remoteMember = (calls: PeerCalls, nodeId: MemberId): CompactionMember => {
   };
 };
 
-export const serveCompaction = (node: JoinedNode): Served<CompactionCoordinator> => {
+export const serveCompaction = (node: JoinedNode, endOverdueSnapshots: () => void): Served<CompactionCoordinator> => {
   const { cluster, opened, clock, logger } = node;
   const { peers, calls } = cluster;
   const member = (nodeId: MemberId): CompactionMember =>
@@ -35,6 +35,7 @@ export const serveCompaction = (node: JoinedNode): Served<CompactionCoordinator>
   const own = new CompactionParticipant({
     store: opened.store,
     others,
+    endOverdueSnapshots,
     hasSplitFiles: () => hasSplitFiles(node),
     clock,
     logger,

@@ -154,6 +154,17 @@ test('outwaits the snapshot that a callback transaction has just opened', async 
   expect([(await compact('n1')).results, await holders()]).toEqual([ALL_DONE, []]);
 });
 
+test('ends the snapshot of a scan whose client has died', async () => {
+  await start();
+  const { forwarder } = cluster.nodes.n1;
+  const txn = { checks: [], reads: [], writes: [] };
+  const send = (fields) => cluster.settle(forwarder.txn({ txn: { ...txn, ...fields }, deadlineMs: Infinity }));
+  await send({ view: (await send({ openView: 'snapshot', implicit: true })).view });
+  await change();
+  await pass(65_000);
+  expect([(await compact('n1')).results, await holders()]).toEqual([ALL_DONE, []]);
+});
+
 test('names a node that is down, and compacts the others', async () => {
   await start();
   await change();

@@ -86,10 +86,10 @@ export class SnapshotCluster extends VirtualCluster {
   opening = async (via?, user?) =>
     (await this.call({ openView: 'snapshot', consistency: this.consistency }, via, user)).view;
 
-  /** The first read of a scan that has a snapshot of its own. Returns the view. */
-  async list(via?, user?) {
+  /** The first page of a scan that has a snapshot of its own, by default as REST reads it. Returns the view. */
+  async list(via?, user?, mayBeAbandoned = true) {
     const { view } = await this.settle(this.call({ openView: 'snapshot', implicit: true }, via, user));
-    await this.get(view, [this.keyIn(1)], via, user);
+    await this.settle(this.page({ view, user, limit: 1, mayBeAbandoned }, via));
     return view;
   }
 

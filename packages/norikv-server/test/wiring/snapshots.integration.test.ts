@@ -5,6 +5,7 @@ import { afterEach, describe, expect, test, vi } from 'vitest';
 import { lacking } from '../../../../test/support/prerequisites.js';
 import { snapshotConditions } from '../../src/core/monitoring/snapshot-checks.js';
 import { decodeView, encodeView } from '../../src/core/requests/view-envelope.js';
+import { encodeToken } from '../../src/core/scan/scan-range.js';
 import { SnapshotScans } from '../../src/core/snapshots/snapshot-scans.js';
 import { BASE, hasReleased, importReleasedNode } from '../cluster/released-build.js';
 import { text, utf8, write } from '../core/fixture.js';
@@ -370,6 +371,49 @@ describe('limits', () => {
     await expect(c.get(abandoned[0], KEYS, via, 'ann')).rejects.toMatchObject(failure('COMPACTED', 'scan was idle'));
     for (const view of [ofBob, explicit, running, abandoned.at(-1), last]) expect(await c.scan(view)).toEqual(OLD);
     expect(problemsOf(c.leaderOf(1))).toEqual([]);
+  });
+
+  test('abandoned first pages displace no running scan, however slow it is (rule 20)', async () => {
+    await launch('spread', 3, { maxSnapshotsPerUser: 4 });
+    const [ofSdk, continued] = [await c.list(undefined, undefined, false), await c.list()];
+    await c.settle(c.page({ view: continued, token: encodeToken(utf8('a10')), limit: 1, mayBeAbandoned: true }));
+    await c.pass(30_000);
+    for (let i = 0; i < 8; i++) await c.list();
+    expect(c.openCounts()).toEqual([4, 4, 4]);
+    for (const view of [ofSdk, continued]) expect(await c.scan(view)).toEqual(OLD);
+  });
+
+  test("scans that an SDK's callers have dropped displace none that is renewed, and leave room for first pages", async () => {
+    await launch('gather', 1, { maxSnapshotsPerUser: 8 });
+    const running = await c.list(undefined, undefined, false);
+    await c.settle(c.call({ view: running }));
+    for (let i = 0; i < 10; i++) {
+      await c.pass(1000);
+      await c.list(undefined, undefined, false);
+    }
+    await c.pass(4000);
+    const first = await c.list();
+    await c.pass(1000);
+    await c.list();
+    for (const view of [running, first]) expect(await c.scan(view)).toEqual(OLD);
+  });
+
+  test("an SDK's scan outlasts a blocked consumer for an hour, unless the node needs the space", async () => {
+    await launch('spread', 1);
+    const [blocked, dead, first] = [
+      await c.list(undefined, undefined, false),
+      await c.list(undefined, undefined, false),
+      await c.list(),
+    ];
+    await c.pass(70_000);
+    await expect(c.scan(first)).rejects.toMatchObject(failure('COMPACTED', 'not read for 60 s'));
+    expect(await c.scan(blocked)).toEqual(OLD);
+    expect(c.openCounts()).toEqual([2]);
+    c.nodes.n1.parts.snapshots.sweep(ROOMY, true);
+    await expect(c.scan(dead)).rejects.toMatchObject(failure('COMPACTED', 'that the node needed'));
+    expect([problemsOf('n1'), c.openCounts()]).toEqual([[], [1]]);
+    await c.pass(3_605_000);
+    expect([problemsOf('n1'), c.openCounts()]).toEqual([[], [0]]);
   });
 
   test('a scan keeps its snapshot before its first page and while it reads, and loses it once it is idle', async () => {

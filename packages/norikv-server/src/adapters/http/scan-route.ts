@@ -236,6 +236,7 @@ export const sendScan = async (
     countOnly: isOn('count'),
     withExpiry: isOn('with_expiry'),
     view: parseView(query.get('view')),
+    mayBeAbandoned: true,
     deadlineMs: operations.deadline(timeoutMs),
     signal: disconnectSignal(response),
   };

@@ -37,6 +37,8 @@ export interface CompactionParticipantDependencies {
   readonly store: Store;
   /** The other members that are connected. */
   readonly others: () => readonly CompactionMember[];
+  /** The snapshot of a client that has died must not keep deleted values. */
+  readonly endOverdueSnapshots: () => void;
   /** Whether the disk has the copy of a split, or the tables that it has replaced. */
   readonly hasSplitFiles: () => Promise<boolean>;
   readonly clock: Clock;
@@ -179,6 +181,7 @@ export class CompactionParticipant implements CompactionMember, StoreListener {
       if (dueMs > clock.monotonic()) await sleep(clock, dueMs - clock.monotonic(), signal);
       last = { doneBytes, atMs: clock.monotonic() };
     };
+    this.#deps.endOverdueSnapshots();
     const { isHeld, hasExpired } = await storage.compact({ pace, signal, waitMs: SNAPSHOTS_WAIT_MS, expiredByMs });
 
     // A replica that has arrived meanwhile may have brought the state from before a delete.

@@ -9,23 +9,36 @@ import { limitsOf } from '../../domain/memory-limits.js';
 import { NodeError } from '../../domain/node-error.js';
 import { ROOT_USER } from '../../domain/users/user.js';
 import type { Logger } from '../../ports/logger.js';
-import type { Claim, Handle } from '../../ports/snapshot-calls.js';
+import { type Claim, type Handle, PRIORITY } from '../../ports/snapshot-calls.js';
 import type { StoredValue } from '../../ports/stored-value.js';
 import type { ValueSizes } from '../../ports/value-sizes.js';
 import type { SnapshotHealth } from '../monitoring/snapshot-checks.js';
 import type { Router } from '../requests/router.js';
 import type { Part } from '../scan/scan-merge.js';
 import type { Merged } from '../scan/scan-read.js';
+import {
+  FIRST_PAGE_GRACE_MS,
+  graceMsOf,
+  nextToDisplace,
+  RENEW_MS,
+  RUNNING_GRACE_MS,
+  UNREAD_GRACE_MS,
+} from './displacement.js';
 import type { PinnedPage, PinnedState } from './pinned-state.js';
 import { checkKeysIn, checkRangeIn } from './prefix-checks.js';
 
 const IDLE_MS = LIMITS.snapshotIdleMsMax;
+/**
+ * An SDK cannot renew while its consumer blocks the event loop, and a pinner cannot tell that from a client that has
+ * died. So the snapshot of an SDK's scan outlasts {@link IDLE_MS} for up to this long, as long as it costs little.
+ */
+const BLOCKED_MS = 3_600_000;
+/** The share of the limits on space that such an overdue snapshot may use. */
+const OVERDUE_SHARE = 0.25;
 /** Low disk space does not end a snapshot younger than this, so that short reads keep working. */
 const LOW_DISK_GRACE_MS = 1_000;
 /** The share of the free space that snapshots may keep. */
 const FREE_SHARE_MAX = 0.5;
-/** How often reads renew a snapshot on the pinners whose keys they do not need. */
-export const RENEW_MS = 2_000;
 const OVERRIDE_BYTES = 128;
 const ENDINGS_MAX = 4096;
 /** How long health reports that a snapshot was ended or refused. */
@@ -37,20 +50,12 @@ const REPORTED_MS = 60_000;
 const RECLAIM_MS = 10_000;
 const CONCURRENT_GETS = 16;
 const RETRY_AFTER_MS = 1_000;
-/**
- * For so long after its last read, an implicit snapshot that has served only a first page is not displaced. Most
- * abandoned ones are of this kind, so a flood of them displaces each other, and not the snapshots of running scans.
- */
-export const FIRST_PAGE_GRACE_MS = 500;
-/** The same for a scan that has gone on. This pinner may hear of its reads only through renewals. */
-const RUNNING_GRACE_MS = RENEW_MS + 1_000;
-/** The same before the first read. */
-const UNREAD_GRACE_MS = 5_000;
 const ABSENT: StoredValue = { value: NO_VALUE, term: 0, index: 0, expiresAtMs: 0 };
 
 const REASONS = {
   closed: 'it was closed',
   idle: `it was not read for ${IDLE_MS / 1000} s`,
+  overdue: `it was not read for over ${IDLE_MS / 1000} s, and kept disk space or memory that the node needed`,
   displaced: 'its scan was idle while too many snapshots were open (max-snapshots-per-user)',
   space: 'the disk space that snapshots pin exceeded max-pinned-mb',
   disk: 'disk space is low',
@@ -61,6 +66,9 @@ const REASONS = {
 } as const;
 
 type Reason = keyof typeof REASONS;
+
+/** For a handle whose ending a flood of others may have pushed out. */
+const FORGOTTEN = `${REASONS.displaced}, or the node has restarted since`;
 
 export interface HeldCutsDependencies extends SharedByUsers {
   readonly store: { readonly storage: { readonly sizes: ValueSizes } };
@@ -76,9 +84,11 @@ export interface HeldCutsDependencies extends SharedByUsers {
 
 interface HeldHandle {
   readonly user: string;
+  readonly isImplicit: boolean;
   readMs: number;
-  firstReadMs: number | undefined;
-  /** Until when it may not be displaced. Infinity unless it is implicit. */
+  /** The highest of its reads. */
+  priority: number;
+  /** Until when it may not be displaced. Infinity unless it is implicit or overdue. */
   protectedUntilMs: number;
 }
 
@@ -97,7 +107,8 @@ interface HeldCut {
  * A pin keeps compaction from reclaiming space, and a client may vanish without closing its snapshot. So this class
  * also ends snapshots: those that are idle, and the oldest ones when they keep too much disk space or memory. An
  * *implicit* snapshot, which an SDK opens for a single scan, is often abandoned, as by a caller who wanted only the
- * first page. When a user has too many snapshots, an idle implicit one is therefore *displaced* by the new one.
+ * first page. When a user has too many snapshots, an idle implicit one is therefore *displaced* by the new one
+ * ({@link nextToDisplace}).
  */
 export class HeldCuts {
   readonly #deps: HeldCutsDependencies;
@@ -106,10 +117,16 @@ export class HeldCuts {
   readonly #handlesByUser = new Map<string, number>();
   readonly #holdings: Holdings;
   /**
-   * Why the latest handles have ended, for the error of a later read. The ordinary closes are kept apart, because they
-   * would soon push out the others.
+   * Why the latest handles have ended, for the error of a later read. Ordinary closes and abandoned first pages are kept
+   * apart, because they would soon push out the others.
    */
-  readonly #endings = { closed: new Map<string, string>(), forced: new Map<string, string>() };
+  readonly #endings = {
+    closed: new Map<string, string>(),
+    abandoned: new Map<string, string>(),
+    forced: new Map<string, string>(),
+  };
+  /** When the ending of a displaced handle was last dropped. */
+  #forgottenMs = Number.NEGATIVE_INFINITY;
   readonly #gauges: Readonly<Record<'open' | 'pinned' | 'oldest', Gauge>>;
   readonly #ended: ReadonlyMap<string, Counter>;
   readonly #refused: Counter;
@@ -153,7 +170,7 @@ export class HeldCuts {
       const hasTooMany = (this.#handlesByUser.get(user) ?? 0) + pending >= this.#deps.perUserMax;
       const isFull = this.#cuts.size >= limitsOf(this.#deps).snapshots;
       if (!hasTooMany && (!isFull || this.#holdings.fitsReserve(this.#holderOf(user), pending + 1))) return undefined;
-      const next = this.#nextToDisplace(hasTooMany ? user : undefined);
+      const next = nextToDisplace(this.#cuts.values(), hasTooMany ? user : undefined, this.#deps.clock.monotonic());
       const waitMs = (next?.handle.protectedUntilMs ?? Number.POSITIVE_INFINITY) - this.#deps.clock.monotonic();
       if (next === undefined || waitMs > 0) return this.#refuse(hasTooMany, waitMs);
       const { cut, id, handle } = next;
@@ -171,17 +188,6 @@ export class HeldCuts {
     for (const cut of this.#cuts.values()) {
       for (const [id, { user }] of cut.handles) if (users.has(user)) this.#end(cut, id, 'removed');
     }
-  }
-
-  #nextToDisplace(user: string | undefined): { cut: HeldCut; id: string; handle: HeldHandle } | undefined {
-    let next: { cut: HeldCut; id: string; handle: HeldHandle } | undefined;
-    for (const cut of this.#cuts.values()) {
-      for (const [id, handle] of cut.handles) {
-        const isSooner = handle.protectedUntilMs < (next?.handle.protectedUntilMs ?? Number.POSITIVE_INFINITY);
-        if (isSooner && (user ?? handle.user) === handle.user) next = { cut, id, handle };
-      }
-    }
-    return next;
   }
 
   #refuse(hasTooMany: boolean, waitMs: number): NodeError {
@@ -218,7 +224,7 @@ export class HeldCuts {
     const byId = new Map<string, HeldHandle>();
     for (const { id: handleId, user, implicit } of handles) {
       const protectedUntilMs = implicit ? openedMs + UNREAD_GRACE_MS : Number.POSITIVE_INFINITY;
-      byId.set(handleId, { user, readMs: openedMs, firstReadMs: undefined, protectedUntilMs });
+      byId.set(handleId, { user, isImplicit: implicit === true, readMs: openedMs, priority: 0, protectedUntilMs });
     }
     this.#cuts.set(id, { id, state, overlayBytes, openedMs, handles: byId });
     for (const { user } of byId.values()) this.#count(user, 1);
@@ -239,18 +245,21 @@ export class HeldCuts {
     const held = this.#cuts.get(cut);
     const known = held?.handles.get(handle.id);
     if (held === undefined || known === undefined) {
-      const message = this.#endings.forced.get(handle.id) ?? this.#endings.closed.get(handle.id);
-      throw new NodeError('COMPACTED', message ?? this.#messageOf('lost'));
+      throw new NodeError('COMPACTED', this.#endingOf(handle.id));
     }
     if (known.user !== handle.user) throw new NodeError('PERMISSION_DENIED', 'The snapshot belongs to another user.');
     if (!groups.every((group) => held.state.positions.has(group))) throw invalidView();
     known.readMs = this.#deps.clock.monotonic();
-    known.firstReadMs ??= known.readMs;
-    if (Number.isFinite(known.protectedUntilMs)) {
-      const isRunning = known.readMs - known.firstReadMs > FIRST_PAGE_GRACE_MS / 2;
-      known.protectedUntilMs = known.readMs + (isRunning ? RUNNING_GRACE_MS : FIRST_PAGE_GRACE_MS);
-    }
+    known.priority = Math.max(known.priority, Math.min(handle.priority ?? 0, PRIORITY.renewal));
+    known.protectedUntilMs = known.isImplicit ? known.readMs + graceMsOf(known.priority) : Number.POSITIVE_INFINITY;
     return held.state;
+  }
+
+  #endingOf(handleId: string): string {
+    const { forced, abandoned, closed } = this.#endings;
+    const mayBeForgotten = this.#deps.clock.monotonic() - this.#forgottenMs < BLOCKED_MS;
+    const known = forced.get(handleId) ?? abandoned.get(handleId) ?? closed.get(handleId);
+    return known ?? this.#messageOf('lost', mayBeForgotten ? FORGOTTEN : REASONS.lost);
   }
 
   /** See `SnapshotGetResponse` in the protocol. @throws NodeError */
@@ -312,10 +321,16 @@ export class HeldCuts {
   }
 
   #end(cut: HeldCut, handleId: string, reason: Reason, message = this.#messageOf(reason)): void {
-    const endings = reason === 'closed' ? this.#endings.closed : this.#endings.forced;
-    if (endings.set(handleId, message).size > ENDINGS_MAX) endings.delete(endings.keys().next().value!);
+    const { user, priority } = cut.handles.get(handleId)!;
+    const kind = reason === 'closed' ? reason : priority === PRIORITY.firstPage ? 'abandoned' : 'forced';
+    const endings = this.#endings[kind];
+    if (endings.set(handleId, message).size > ENDINGS_MAX) {
+      const [oldestId, oldest] = endings.entries().next().value!;
+      endings.delete(oldestId);
+      if (oldest.includes(REASONS.displaced)) this.#forgottenMs = this.#deps.clock.monotonic();
+    }
     this.#ended.get(reason)!.inc();
-    this.#count(cut.handles.get(handleId)!.user, -1);
+    this.#count(user, -1);
     cut.handles.delete(handleId);
     if (cut.handles.size > 0) return;
     this.#cuts.delete(cut.id);
@@ -323,13 +338,32 @@ export class HeldCuts {
     cut.state.close();
   }
 
-  #messageOf(reason: Reason): string {
+  #messageOf(reason: Reason, cause: string = REASONS[reason]): string {
     const { nodeId } = this.#deps;
-    return `The snapshot has ended on node ${nodeId}: ${REASONS[reason]}. Open a new snapshot and read again.`;
+    return `The snapshot has ended on node ${nodeId}: ${cause}. Open a new snapshot and read again.`;
+  }
+
+  /** Whether all callers of the cut have stopped reading and renewing it. */
+  #isOverdue({ handles }: HeldCut): boolean {
+    const atMs = this.#deps.clock.monotonic();
+    return handles.values().every(({ readMs }) => atMs - readMs > IDLE_MS + RENEW_MS);
+  }
+
+  /** Ends the overdue cuts that keep more than this disk space. */
+  endOverdue(bytesMax: number): void {
+    for (const cut of this.#cuts.values().filter((each) => this.#isOverdue(each))) {
+      // Younger cuts keep less.
+      if (cut.state.retainedBytes(this.#deps.nowMs()) <= bytesMax) return;
+      this.#evict(cut, 'overdue');
+    }
   }
 
   #evict(cut: HeldCut, reason: Reason): void {
     const { clock, logger } = this.#deps;
+    if (reason !== 'damage' && this.#isOverdue(cut)) {
+      for (const handleId of cut.handles.keys()) this.#end(cut, handleId, 'overdue');
+      return;
+    }
     this.#eviction = { atMs: clock.monotonic(), cause: REASONS[reason] };
     logger.warn(
       { ageMs: Math.round(clock.monotonic() - cut.openedMs) },
@@ -346,8 +380,15 @@ export class HeldCuts {
     const { clock, nowMs, pinnedBytesMax } = this.#deps;
     const atMs = clock.monotonic();
     for (const cut of this.#cuts.values()) {
-      for (const [id, { readMs }] of cut.handles) if (atMs - readMs > IDLE_MS + RENEW_MS) this.#end(cut, id, 'idle');
+      for (const [id, handle] of cut.handles) {
+        const idleMs = atMs - handle.readMs;
+        if (idleMs <= IDLE_MS + RENEW_MS) continue;
+        if (handle.priority < PRIORITY.sdkScan || idleMs > BLOCKED_MS) this.#end(cut, id, 'idle');
+        else handle.protectedUntilMs = handle.readMs;
+      }
     }
+    const overdueBytesMax = OVERDUE_SHARE * Math.min(pinnedBytesMax, FREE_SHARE_MAX * disk.freeBytes);
+    this.endOverdue(disk.isFull ? Number.NEGATIVE_INFINITY : overdueBytesMax);
     for (const cut of this.#cuts.values()) {
       const isRunning = [...cut.handles.values()].some(({ readMs }) => atMs - readMs < RUNNING_GRACE_MS);
       const reason = this.excessOf(cut.state, { ...disk, isFull: disk.isFull && !isRunning });
@@ -368,7 +409,15 @@ export class HeldCuts {
     this.#gauges.pinned.set(pinnedBytes);
     this.#gauges.oldest.set(oldestMs / 1000);
     const endedBecause = this.#eviction && atMs - this.#eviction.atMs < REPORTED_MS ? this.#eviction.cause : undefined;
-    return { oldestMs, pinnedBytes, pinnedBytesMax, endedBecause, hasRefused: atMs - this.#refusedMs < REPORTED_MS };
+    // An operator can do nothing about the snapshot of a client that has died, and it ends by itself.
+    const inUse = this.#cuts.values().find((cut) => !this.#isOverdue(cut));
+    return {
+      oldestMs: atMs - (inUse?.openedMs ?? atMs),
+      pinnedBytes,
+      pinnedBytesMax,
+      endedBecause,
+      hasRefused: atMs - this.#refusedMs < REPORTED_MS,
+    };
   }
 
   /** The limit that a pin exceeds. On a full disk, any later delete may be waiting for the pin to free its space. */

@@ -6,7 +6,7 @@ import type { SnapshotMember, SnapshotMembers, SnapshotView } from '../../ports/
 import type { StoredValue } from '../../ports/stored-value.js';
 import type { Router } from '../requests/router.js';
 import { sleep } from '../time/waiting.js';
-import { RENEW_MS } from './held-cuts.js';
+import { RENEW_MS } from './displacement.js';
 
 const CALL_MS_MAX = 4_000;
 /** A pinner that cannot be reached is tried for so long, which covers a reconnection. */
@@ -126,7 +126,7 @@ export class PinnerCalls {
       this.#renewed.clear();
       this.#renewedSinceMs = nowMs;
     }
-    const name = `${view.handle.id} ${view.handle.user}`;
+    const name = `${view.handle.id} ${view.handle.user} ${view.handle.priority}`;
     if (this.#renewed.has(name)) return;
     this.#renewed.add(name);
     this.renew(

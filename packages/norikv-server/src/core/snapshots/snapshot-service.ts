@@ -8,12 +8,13 @@ import { keyBytes } from '../../domain/watch/key-ranges.js';
 import type { GroupPeers } from '../../ports/group-peers.js';
 import type { ScanPage, ScanQuery, TxnRequest } from '../../ports/kv.js';
 import type { LogHistory } from '../../ports/log-history.js';
-import type {
-  Handle,
-  SnapshotMember,
-  SnapshotMembers,
-  SnapshotView,
-  SnapshotViewCodec,
+import {
+  type Handle,
+  PRIORITY,
+  type SnapshotMember,
+  type SnapshotMembers,
+  type SnapshotView,
+  type SnapshotViewCodec,
 } from '../../ports/snapshot-calls.js';
 import type { SnapshotOptions, SnapshotViews } from '../../ports/views.js';
 import type { CutCoordinator } from '../cut/cut-coordinator.js';
@@ -26,7 +27,8 @@ import { evaluateTxn } from '../state-machine/txn-evaluation.js';
 import type { Store } from '../store/store.js';
 import { within } from '../time/waiting.js';
 import { CommitFreezes, STEP_MS_MAX } from './commit-freezes.js';
-import { FIRST_PAGE_GRACE_MS, HeldCuts, type HeldCutsDependencies, invalidView } from './held-cuts.js';
+import { FIRST_PAGE_GRACE_MS } from './displacement.js';
+import { HeldCuts, type HeldCutsDependencies, invalidView } from './held-cuts.js';
 import { Mirrors } from './mirrors.js';
 import { DEADLINE_SHARE, PinnerCalls } from './pinner-calls.js';
 import { checkKeysIn } from './prefix-checks.js';
@@ -148,6 +150,11 @@ export class SnapshotService implements SnapshotViews {
     this.#held.endAllOf(users);
   }
 
+  /** Ends the snapshots that are kept only in case their consumer is blocked. */
+  endOverdue(): void {
+    this.#held.endOverdue(Number.NEGATIVE_INFINITY);
+  }
+
   #once({ id }: Handle, open: () => Promise<SnapshotView>): Promise<SnapshotView> {
     const earlier = this.#opened.get(id);
     if (earlier !== undefined) return earlier;
@@ -226,9 +233,10 @@ export class SnapshotService implements SnapshotViews {
   }
 
   evaluate(view: View, { txn, deadlineMs }: TxnRequest): Promise<TxnResult> {
-    return this.#reading(view, async (snapshot) => {
+    const isRenewal = txn.checks.length + txn.reads.length === 0;
+    return this.#reading(view, isRenewal ? PRIORITY.renewal : PRIORITY.laterRead, async (snapshot) => {
       const checked = txn.checks.map(({ key }) => key);
-      if (checked.length + txn.reads.length === 0) {
+      if (isRenewal) {
         await this.#pinners.renew(snapshot, snapshot.pinners, deadlineMs);
         return { ok: true, reads: [], writes: [] };
       }
@@ -248,12 +256,15 @@ export class SnapshotService implements SnapshotViews {
   }
 
   scan(view: View, query: ScanQuery): Promise<ScanPage> {
-    return this.#reading(view, (snapshot) => this.#scans.page(snapshot, query));
+    const ofPage = query.token.length > 0 ? PRIORITY.laterRead : PRIORITY.firstPage;
+    return this.#reading(view, query.mayBeAbandoned ? ofPage : PRIORITY.sdkScan, (snapshot) =>
+      this.#scans.page(snapshot, query),
+    );
   }
 
   /** A snapshot that one pinner has lost is useless, so the others release it and report the same cause. */
-  async #reading<T>(view: View, read: (snapshot: SnapshotView) => Promise<T>): Promise<T> {
-    const snapshot = this.#decode(view);
+  async #reading<T>(view: View, priority: number, read: (snapshot: SnapshotView) => Promise<T>): Promise<T> {
+    const snapshot = this.#decode(view, priority);
     checkLayout(snapshot, this.#allGroups.length);
     try {
       return await read(snapshot);
@@ -275,13 +286,13 @@ export class SnapshotService implements SnapshotViews {
   }
 
   /** The handle gets the authenticated user, whom the pinners compare with the one that opened it. */
-  #decode({ state, user }: View): SnapshotView {
+  #decode({ state, user }: View, priority = 0): SnapshotView {
     const view = this.#deps.codec.decode(state);
     if (view === undefined) throw invalidView();
     const { cut, handle, pinners, pinnerOfGroup, prefix } = view;
     const isWhole = pinners.length <= pinnerOfGroup.length && pinnerOfGroup.every((at) => at < pinners.length);
     if (!isWhole || Math.max(cut.length, handle.id.length) > ID_LENGTH_MAX) throw invalidView();
-    return { cut, handle: { id: handle.id, user }, pinners, pinnerOfGroup, prefix };
+    return { cut, handle: { id: handle.id, user, priority }, pinners, pinnerOfGroup, prefix };
   }
 
   /** Enforces the limits on idle time and space. To be called with each health sample. */

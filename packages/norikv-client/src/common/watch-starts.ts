@@ -1,7 +1,13 @@
 import { checkSignal, checkTimeout } from './checks.js';
-import type { ClientScope } from './client-scope.js';
 import { NoriError } from './errors.js';
 import type { OperationOptions } from './types.js';
+
+/** What this class needs of the `ClientScope` that owns it. */
+interface Scope {
+  readonly clock: { now(): number; after(delayMs: number, callback: () => void): () => void };
+  readonly timeoutMs: number;
+  join(what: string, signal: AbortSignal | undefined, stop: (error: NoriError) => void): () => void;
+}
 
 /** A watch that waits for its starting position, or a write that waits for the watches before it. */
 type Waiter = { readonly fail: (error: NoriError) => void } | { readonly send: () => void };
@@ -19,11 +25,11 @@ type Waiter = { readonly fail: (error: NoriError) => void } | { readonly send: (
  *    and an outage of one group must not fail the writes of the others.
  */
 export class WatchStarts {
-  readonly #scope: ClientScope;
+  readonly #scope: Scope;
   /** In the order of the calls. The first is always a watch. */
   readonly #queue = new Set<Waiter>();
 
-  constructor(scope: ClientScope) {
+  constructor(scope: Scope) {
     this.#scope = scope;
   }
 

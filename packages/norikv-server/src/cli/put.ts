@@ -23,7 +23,7 @@ export const putCommand = (): Command =>
     .argument('<key>', 'key, 1 to 1024 bytes', takeText('key'))
     .argument('<value>', 'value, or - to read it from stdin', takeText('value'))
     .option('--ttl <TIME>', 'expire the key after 500ms, 30s, 5m, 2h, 1d, ...')
-    .option('--keep-ttl', 'keep the expiry of an existing key')
+    .option('--keep-ttl', 'keep the expiry; the key must exist')
     .option('--if-absent', 'write only if the key does not exist')
     .option('--if-version <TERM.INDEX>', 'write only if the key has this version')
     .action(async (key: string, value: string, flags: PutFlags, command: Command) => {

@@ -1,7 +1,6 @@
 package io.github.norikv;
 
 import com.google.protobuf.ByteString;
-import io.github.norikv.NoriException.Code;
 import java.util.Objects;
 import java.util.Optional;
 

@@ -96,7 +96,7 @@ test.each([
   [['lsit', dest], 'did you mean `norikv backup list`?'],
   [['Prun'], 'write ./prun); did you mean `norikv backup prune`?'],
   [['verify', dest], 'did you mean `norikv verify`?'],
-  [['ls'], 'its commands are list and prune'],
+  [['ls'], 'its commands are init, list and prune'],
   [[dest, 'copy'], 'takes one destination, but got 2 arguments'],
   [[dest, '--folow'], 'Did you mean --follow?'],
   [[dest, '--interval-s', '5'], '--interval-s needs --follow'],

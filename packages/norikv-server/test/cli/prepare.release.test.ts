@@ -80,6 +80,7 @@ test('a repeated run keeps secrets and edits, and a refusal changes nothing', { 
     expect(added).not.toContain('expect');
     appendFileSync(path('nodes/a/norikv.yaml'), 'bootstrap: never\n');
     writeFileSync(path('nodes/c/norikv.yaml'), added.replace('certs-dir', '  - 127.0.0.3:7449\nbootstrap: never\n$&'));
+    expect((await norikv(['prepare'], { cwd })).stderr).toContain('Removed the setting bootstrap from nodes/a');
     for (const dest of ['/mnt/b', 's3://b/c']) await run('prepare', '--backup-to', dest);
     expect(['a', 'c'].map((id) => read(`nodes/${id}/norikv.yaml`))).toEqual([edited, added]);
     expect(existsSync(path('cluster-id'))).toBe(true);

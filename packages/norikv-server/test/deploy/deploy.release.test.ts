@@ -13,7 +13,7 @@ import { memoryEnvironment, memoryOptions } from '../../src/adapters/process/mem
 import { EXIT, STARTUP_EXIT } from '../../src/cli/failure.js';
 import { loadConfig } from '../../src/config/load.js';
 import { environmentOf, SETTINGS } from '../../src/config/settings.js';
-import { withDirectory } from '../cli/norikv.js';
+import { newDestination, withDirectory } from '../cli/norikv.js';
 import { ENTRY } from '../node-process.js';
 import { type Container, type Environment, readCompose, readImage, runContainer } from './containers.js';
 
@@ -91,7 +91,7 @@ describe.skipIf(platform() !== 'linux')('the systemd units', () => {
         const env = {
           PATH,
           ...Object.fromEntries(valuesOf('Environment', BACKUP_UNIT).map((each) => each.split('='))),
-          DEST: join(dir, 'nightly backups'),
+          DEST: newDestination(join(dir, 'nightly backups')),
           NORIKV_ENDPOINTS: /rpc=(\S+)/.exec(String(line))![1],
         };
         for (const step of valuesOf('ExecStart', BACKUP_UNIT)) {
@@ -101,7 +101,7 @@ describe.skipIf(platform() !== 'linux')('the systemd units', () => {
           });
           expect(status, stderr).toBe(0);
         }
-        expect(readdirSync(env.DEST)).not.toEqual([]);
+        expect(readdirSync(env.DEST)).toContain('backups');
         child.kill('SIGTERM');
         expect(await once(child, 'exit')).toEqual([0, null]);
       } finally {

@@ -138,7 +138,7 @@ describe('an empty node with the ID of a lost one', OPTIONS, () => {
 
   test('replaces an initial member that never registered', async () => {
     cluster = new VirtualCluster(3, GROUPS);
-    for (const id of ['n1', 'n2', 'n3']) cluster.start(id);
+    await cluster.requestInit(['n1', 'n2', 'n3'].map((id) => cluster.start(id)));
     await cluster.until(() => node('n3').parts?.cluster !== undefined, 1);
     node('n3').kill();
     await cluster.until(() => isReady(node('n1')) && isReady(node('n2')));

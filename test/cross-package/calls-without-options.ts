@@ -17,7 +17,6 @@ export const WITHOUT_OPTIONS = {
   'lsm.Lsm': `openChecked keyspaces whenWritable durableMarks sampleExpiries expiringRanges retainedBytes flush
     releaseMemory buildKeyFiles verify bytesByKey stats close`,
   'lsm.WriteBatch': 'clear',
-  'lsm.NoriLevel': 'compactRange keyEncoding valueEncoding',
   observe: `InstanceMeter RecordingMeter formatTraceparent parseTraceparent withLabels
     otlpFromEnvironment collectProcessMetrics prefersOpenMetrics setTimeout clearTimeout setImmediate
     nextTick now monotonic`,

@@ -31,13 +31,12 @@ const registry = new observe.MetricRegistry();
 // Each exporter is refused before it uses this.
 const url = '';
 // biome-ignore lint/suspicious/noImplicitAnyLet: tests have no types
-let db, space, level, log, table, writer, gossip, node, multi, group, storage;
+let db, space, log, table, writer, gossip, node, multi, group, storage;
 
 beforeAll(async () => {
   db = await lsm.Lsm.open({ fs, dir: '/db' });
   space = await db.openKeyspace('space');
-  level = new lsm.NoriLevel('/level', { fs });
-  for (const store of [db, space, level]) await store.put('k', 'old');
+  for (const store of [db, space]) await store.put('k', 'old');
   log = await wal.Wal.open({ fs, dir: '/log' });
   await sstable.writeTable({ fs, path: '/table' }, [['k', 'old']]);
   table = await sstable.SSTableReader.open({ fs, path: '/table' });
@@ -53,10 +52,10 @@ beforeAll(async () => {
 });
 
 afterAll(async () => {
-  const values = [await db.getString('k'), await space.getString('k'), await level.get('k')];
+  const values = [await db.getString('k'), await space.getString('k')];
   await writer.abandon();
-  for (const each of [db, level, log, table, gossip, node, multi, storage]) await each.close();
-  expect([values, log.end - log.start < 100, await fs.stat('/new')]).toEqual([['old', 'old', 'old'], true, undefined]);
+  for (const each of [db, log, table, gossip, node, multi, storage]) await each.close();
+  expect([values, log.end - log.start < 100, await fs.stat('/new')]).toEqual([['old', 'old'], true, undefined]);
 });
 
 const rows = (owner, names, call) =>
@@ -86,7 +85,6 @@ const DELETING = {
     'batch deleteRange': (store, o) => store.batch([{ type: 'deleteRange', gte: 'a', ...o }]),
     'ingest replace': (store, o) => store.ingest([], { replace: { gte: 'a', ...o } }),
   }),
-  'lsm.NoriLevel.clear': (o) => level.clear(o),
 };
 
 const RANGED = {
@@ -97,7 +95,6 @@ const RANGED = {
     mergedCursor: (store, o) => store.mergedCursor([K], o),
     exportTables: (store, o) => store.exportTables('/new', o),
   }),
-  ...rows('lsm.NoriLevel', 'iterator keys values', (name, o) => level[name](o)),
   'sstable.SSTableReader.entries': (o) => table.entries(o),
 };
 
@@ -111,7 +108,6 @@ const WITH_DIR = {
 
 const ENCRYPTING = {
   ...WITH_DIR,
-  'lsm.NoriLevel': (o) => new lsm.NoriLevel('/new', { fs, ...o }).open().catch(({ cause }) => Promise.reject(cause)),
   ...rows('sstable.SSTableWriter', 'create createSync', (name, o) =>
     sstable.SSTableWriter[name]({ ...newTable, ...o }),
   ),
@@ -156,14 +152,6 @@ const ALL = {
   'lsm.WriteBatch.delete': (o) => new lsm.WriteBatch().delete(K, o),
   'lsm.WriteBatch.deleteRange': (o) => new lsm.WriteBatch().deleteRange(K, K, o),
   'lsm.inlineExecutor': (o) => lsm.inlineExecutor(fs, o),
-  ...rows('lsm.NoriLevel', 'get getSync has del', (name, o) => level[name]('k', o)),
-  ...rows('lsm.NoriLevel', 'getMany hasMany', (name, o) => level[name](['k'], o)),
-  'lsm.NoriLevel.open': (o) => new lsm.NoriLevel('/new', { fs }).open(o).catch(({ cause }) => Promise.reject(cause)),
-  'lsm.NoriLevel.put': (o) => level.put('k', 'new', o),
-  'lsm.NoriLevel.put of a sublevel': (o) => level.sublevel('s').put('k', 'new', o),
-  'lsm.NoriLevel.batch': (o) => level.batch([PUT], o),
-  'lsm.NoriLevel.batch operation': (o) => level.batch([{ ...PUT, ...o }]),
-  'lsm.NoriLevel.batch chained': (o) => level.batch().put('k', 'new', o),
 
   'io.MemoryFileSystem': (o) => new io.MemoryFileSystem(o),
   'io.bytesByKey': (o) => io.bytesByKey(fs, '/db', o),
@@ -244,6 +232,17 @@ refusals('an absent dir', { ...WITH_DIR, ...RAFT_NODE }, 'dir', ABSENT, 'dir mus
 refusals('an absent tls', WITH_TLS, 'tls', [...ABSENT, {}, { ...pem, key: undefined }], 'tls');
 refusals('absent keys', { 'Swim.start': ALL['swim.Swim.start'] }, 'keys', [...ABSENT, []], 'keys');
 
+test('a duration with a fraction is rounded up', async () => {
+  expect(swim.resolveProtocol({ probeIntervalMs: 2000 / 3, probeTimeoutMs: 100.1 })).toMatchObject({
+    probeIntervalMs: 667,
+    probeTimeoutMs: 101,
+  });
+  await (await wal.Wal.open({ fs, dir: '/fractions', syncIntervalMs: 0.5, slowSyncMs: 0.5, lockWaitMs: 0.5 })).close();
+  const expiring = await db.openKeyspace('fractions', { ttlMs: 60_000.5 });
+  await expiring.put('k', 'v');
+  expect(Number.isInteger((await expiring.getEntry('k')).expiresAtMs)).toBe(true);
+});
+
 test('an empty prefix of a merged cursor, and an encrypted file system without keys, are refused', () => {
   expect(() => db.mergedCursor([bytes('')])).toThrow('is empty');
   expect(() => io.encryptedFileSystem(fs, undefined)).toThrow('undefined');
@@ -266,5 +265,6 @@ test('every export and method has a row, or is known to take no options', () => 
         ...[...methodsOf(value), ...methodsOf(value.prototype)].map((method) => `${owner}.${name}.${method}`),
       ]),
   );
-  expect(calls.filter((call) => !known.has(call))).toEqual([]);
+  // NoriLevel follows abstract-level, which ignores unknown options.
+  expect(calls.filter((call) => !known.has(call) && !call.startsWith('lsm.NoriLevel'))).toEqual([]);
 });

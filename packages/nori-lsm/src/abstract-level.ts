@@ -24,38 +24,25 @@ import {
   type AbstractValueIteratorOptions,
 } from 'abstract-level';
 import { type Clock, systemClock } from 'nori-io';
-import { unknownName } from 'nori-observe/option-names';
 import type { Bytes } from './base/bytes.js';
-import type { CallShape } from './base/call-shapes.js';
 import type { LsmError } from './base/errors.js';
 import { rangeOf } from './base/key-range.js';
-import { checkOptions, checkSnapshot } from './base/option-check.js';
 import type { LsmOptions } from './base/options.js';
 import type { Snapshot } from './base/read-types.js';
 import type { BatchOperation, WriteOptions } from './base/write-types.js';
 import { LevelChainedBatch } from './level-adapter/chained-batch.js';
 import type { Format, Stored } from './level-adapter/encoding.js';
 import { decode, keyOf, ownArgument, ownBytes, ownOperations, storedValueOf } from './level-adapter/encoding.js';
-import { guardEncoding } from './level-adapter/guarded-encoding.js';
 import {
   checkClear,
-  checkDelete,
-  checkSublevel,
-  checkValue,
-  guardLimit,
+  checkOpen,
+  checkPrefix,
+  checkWrite,
   guardSublevel,
   writeRefusal,
 } from './level-adapter/guarded-level.js';
 import { asLevelSync, levelError, levelErrorOf } from './level-adapter/level-error.js';
 import { LevelIterator, type LevelIteratorOptions, type LevelRange } from './level-adapter/level-iterator.js';
-import {
-  LEVEL_CLEAR,
-  LEVEL_ITERATOR,
-  LEVEL_OPEN,
-  LEVEL_READ,
-  LEVEL_WRITE,
-  PASSED_ON,
-} from './level-adapter/level-shapes.js';
 import { arePlainOptions, deletionOf, plainBatch, putOf } from './level-adapter/plain-batch.js';
 import { Lsm } from './lsm.js';
 import { STEPS_MAX } from './read/scan.js';
@@ -115,10 +102,7 @@ export interface NoriLevelOpenOptions
 }
 
 /** Options of the constructor: encodings, and those of {@link NoriLevel.open}. */
-export interface NoriLevelOptions<K, V> extends AbstractDatabaseOptions<K, V>, Omit<NoriLevelOpenOptions, 'passive'> {
-  /** Names of options that your plugins, hooks or listeners read. All calls accept them, and `custom`. */
-  readonly extraOptions?: readonly string[] | undefined;
-}
+export interface NoriLevelOptions<K, V> extends AbstractDatabaseOptions<K, V>, Omit<NoriLevelOpenOptions, 'passive'> {}
 
 /** Options of `put`, `del` and `batch`, in addition to the encodings. */
 export interface NoriLevelWriteOptions {
@@ -193,7 +177,6 @@ export class NoriLevel<KDefault = string, VDefault = string> extends AbstractLev
   #lsm: Lsm | undefined;
   #clock: Clock = systemClock;
   readonly #writes = new SharedPromises();
-  readonly #extraOptions: readonly string[];
 
   static {
     for (const name of INHERITED) {
@@ -201,15 +184,10 @@ export class NoriLevel<KDefault = string, VDefault = string> extends AbstractLev
       const isIterator = name === 'iterator' || name === 'keys' || name === 'values';
       const value = function (this: NoriLevel, ...call: unknown[]): unknown {
         // An iterator attaches itself to the database before it reaches `_iterator`, and could then not be closed.
-        if (isIterator && call[0] != null) this.#check(call[0], LEVEL_ITERATOR);
+        if (isIterator) checkPrefix(call[0]);
         if (this.status === 'opening' && call.length > 0) call[0] = ownArgument(call[0]);
         return inherited.apply(this, call);
       };
-      const method = isIterator ? guardLimit(value) : value;
-      Object.defineProperty(NoriLevel.prototype, name, { value: method, writable: true, configurable: true });
-    }
-    for (const name of ['keyEncoding', 'valueEncoding'] as const) {
-      const value = guardEncoding(AbstractLevel.prototype[name]);
       Object.defineProperty(NoriLevel.prototype, name, { value, writable: true, configurable: true });
     }
   }
@@ -228,13 +206,12 @@ export class NoriLevel<KDefault = string, VDefault = string> extends AbstractLev
         errorIfExists: true,
         explicitSnapshots: true,
         signals: { iterators: true },
-        additionalMethods: { compactRange: true },
+        additionalMethods: { approximateSize: true, compactRange: true },
         // The types of abstract-level do not declare getSync in the manifest.
       } as object,
       options,
     );
     this.#location = location;
-    this.#extraOptions = [...PASSED_ON, ...(options?.extraOptions ?? [])];
   }
 
   /** The directory, as passed to the constructor. */
@@ -306,8 +283,8 @@ export class NoriLevel<KDefault = string, VDefault = string> extends AbstractLev
   /** As in abstract-level, which would encode an undefined bound as text. */
   override clear(): Promise<void>;
   override clear<K = KDefault>(options: AbstractClearOptions<K>): Promise<void>;
-  override async clear(options: AbstractClearOptions<KDefault> = {}, extra?: unknown): Promise<void> {
-    checkClear(options, extra);
+  override async clear(options: AbstractClearOptions<KDefault> = {}): Promise<void> {
+    checkClear(this, options);
     return super.clear(this.status === 'opening' ? (ownArgument(options) as typeof options) : options);
   }
 
@@ -315,11 +292,6 @@ export class NoriLevel<KDefault = string, VDefault = string> extends AbstractLev
   _sublevel(...call: unknown[]): unknown {
     const { _sublevel: create } = AbstractLevel.prototype as unknown as { _sublevel(...call: unknown[]): NoriLevel };
     return guardSublevel(create.apply(this, call));
-  }
-
-  /** @internal */
-  _assertValidValue(value: unknown): void {
-    checkValue(value);
   }
 
   /** Copies byte arguments if the call will be deferred until the database is open. */
@@ -332,6 +304,7 @@ export class NoriLevel<KDefault = string, VDefault = string> extends AbstractLev
     const settings = this.#plainSettings(options);
     if (settings === undefined || !Array.isArray(operations) || operations.length === 0) return undefined;
     try {
+      checkWrite(settings);
       const batch = plainBatch(operations, this.keyEncoding(), this.valueEncoding());
       return batch && this.#writes.of(this.lsm.batch(batch, writeOptions(settings)));
     } catch {
@@ -343,9 +316,9 @@ export class NoriLevel<KDefault = string, VDefault = string> extends AbstractLev
   /** The fast path of `put`; see `#plainBatch`. */
   #plainPut(key: unknown, value: unknown, options: unknown): Promise<void> | undefined {
     const settings = this.#plainSettings(options);
-    if (settings === undefined || (key ?? undefined) === undefined) return undefined;
+    if (settings === undefined || key == null || value == null) return undefined;
     try {
-      checkValue(value);
+      checkWrite(settings);
       const itsKey = this.keyEncoding().encode(key as KDefault);
       const itsValue = this.valueEncoding().encode(value as VDefault);
       return this.#writes.of(this.lsm.put(keyOf(itsKey), storedValueOf(itsValue), writeOptions(settings)));
@@ -358,27 +331,7 @@ export class NoriLevel<KDefault = string, VDefault = string> extends AbstractLev
   #plainSettings(options: unknown): NoriLevelWriteOptions | undefined {
     if (!this.#isPlain) return undefined;
     if (typeof options !== 'object' || options === null) return NO_SETTINGS;
-    return arePlainOptions(options) && unknownName(options, LEVEL_WRITE.names) === undefined ? options : undefined;
-  }
-
-  /** Checks the options of a write, or one of its operations. */
-  readonly #checkWrite = (options: object): void => {
-    checkSublevel(options);
-    this.#check(options, LEVEL_WRITE);
-  };
-
-  /** Refuses unknown options, which abstract-level passes through. */
-  #check(options: object, call: CallShape): void {
-    checkSnapshot(options);
-    if (unknownName(options, call.names) === undefined) return;
-    checkOptions(options, { ...call, names: new Set([...call.names, ...this.#extraOptions]) });
-  }
-
-  #checkedRead(options: ReadForm): ReadForm {
-    // Comparing with literals is cheaper than a lookup of each name.
-    for (const name in options)
-      if (name !== 'keyEncoding' && name !== 'valueEncoding') this.#check(options, LEVEL_READ);
-    return options;
+    return arePlainOptions(options) ? options : undefined;
   }
 
   get #hasPrewriteHook(): boolean {
@@ -388,6 +341,18 @@ export class NoriLevel<KDefault = string, VDefault = string> extends AbstractLev
   /** True if the database is open and no hook or listener observes writes. */
   get #isPlain(): boolean {
     return !this.#hasPrewriteHook && this.status === 'open' && this.listenerCount('write') === 0;
+  }
+
+  /** Estimates the bytes that the keys from `start` to before `end` take. As in classic-level, recent writes may be missing. */
+  async approximateSize<K = KDefault>(
+    start: K,
+    end: K,
+    options?: Pick<AbstractClearOptions<K>, 'keyEncoding'>,
+  ): Promise<number> {
+    if (this.status === 'opening') return this.deferAsync(() => this.approximateSize(start, end, options));
+    const encoding = this.keyEncoding(options?.keyEncoding as 'utf8');
+    const [gte, lt] = [start, end].map((bound) => keyOf(encoding.encode(bound as string)));
+    return asLevelSync(() => this.lsm.approximateSize({ gte, lt }));
   }
 
   /**
@@ -401,11 +366,11 @@ export class NoriLevel<KDefault = string, VDefault = string> extends AbstractLev
 
   /** @internal */
   async _open(options: NoriLevelOpenOptions & Record<string, unknown>): Promise<void> {
-    const { passive: _passive, extraOptions: _extra, compression, maxOpenFiles, multithreading, ...rest } = options;
+    const { passive: _passive, compression, maxOpenFiles, multithreading, ...rest } = options;
     this.#clock = options.clock ?? systemClock;
     const own = { ...compressionOption(compression), ...openFilesOption(maxOpenFiles) };
     try {
-      this.#check(rest, LEVEL_OPEN);
+      checkOpen(rest);
       this.#lsm = await Lsm.openChecked({ ...(rest as object), dir: this.#location, ...own });
     } catch (error) {
       if (multithreading !== true || (error as LsmError).code !== 'LSM_LOCKED') throw levelErrorOf(error);
@@ -423,14 +388,14 @@ export class NoriLevel<KDefault = string, VDefault = string> extends AbstractLev
 
   /** @internal */
   async _get(key: Stored, options: ReadForm): Promise<Stored | undefined> {
-    const { valueEncoding, snapshot } = this.#checkedRead(options);
+    const { valueEncoding, snapshot } = options;
     const value = await asLevel(() => this.lsm.get(keyOf(key), readOptions(snapshot)));
     return value === undefined ? undefined : decode(value, valueEncoding);
   }
 
   /** @internal */
   _getSync(key: Stored, options: ReadForm): Stored | undefined {
-    const { valueEncoding, snapshot } = this.#checkedRead(options);
+    const { valueEncoding, snapshot } = options;
     let value: Uint8Array | undefined;
     try {
       value = this.lsm.getSync(keyOf(key), readOptions(snapshot));
@@ -442,7 +407,7 @@ export class NoriLevel<KDefault = string, VDefault = string> extends AbstractLev
 
   /** @internal */
   async _getMany(keys: readonly Stored[], options: ReadForm): Promise<(Stored | undefined)[]> {
-    const { valueEncoding, snapshot } = this.#checkedRead(options);
+    const { valueEncoding, snapshot } = options;
     const values: (Stored | undefined)[] = await asLevel(() =>
       this.lsm.getMany(keys.map(keyOf), readOptions(snapshot)),
     );
@@ -455,14 +420,14 @@ export class NoriLevel<KDefault = string, VDefault = string> extends AbstractLev
 
   /** @internal */
   async _has(key: Stored, options: ReadForm): Promise<boolean> {
-    const { snapshot } = this.#checkedRead(options);
+    const { snapshot } = options;
     const found = asLevelSync(() => this.lsm.readEntry(keyOf(key), readOptions(snapshot)));
     return (found instanceof Promise ? await asLevel(() => found) : found) !== undefined;
   }
 
   /** @internal */
   async _hasMany(keys: readonly Stored[], options: ReadForm): Promise<boolean[]> {
-    const { snapshot } = this.#checkedRead(options);
+    const { snapshot } = options;
     // abstract-level holds the snapshot only until this method returns, unlike in its other reads.
     snapshot?.ref();
     try {
@@ -475,23 +440,20 @@ export class NoriLevel<KDefault = string, VDefault = string> extends AbstractLev
 
   /** @internal */
   _put(key: Stored, value: Stored, options: NoriLevelWriteOptions): Promise<void> {
-    this.#checkWrite(options);
+    checkWrite(options);
     return this.#writes.of(this.lsm.put(keyOf(key), storedValueOf(value), writeOptions(options)));
   }
 
   /** @internal */
   _del(key: Stored, options: NoriLevelWriteOptions): Promise<void> {
-    this.#checkWrite(options);
-    checkDelete(options);
+    checkWrite(options);
     return this.#writes.of(this.lsm.delete(keyOf(key), writeOptions(options)));
   }
 
   /** @internal */
   _batch(operations: readonly PrivateOperation[], options: NoriLevelWriteOptions): Promise<void> {
-    this.#checkWrite(options);
-    operations.forEach(this.#checkWrite);
-    // abstract-level copies the batch's options into each operation.
-    for (const each of operations) if (each.type === 'del' && each.ttlMs !== options.ttlMs) checkDelete(each);
+    checkWrite(options);
+    operations.forEach(checkWrite);
     const batch = operations.map(
       ({ type, key, value, ttlMs }): BatchOperation => (type === 'del' ? deletionOf(key) : putOf(key, value, ttlMs)),
     );
@@ -500,7 +462,7 @@ export class NoriLevel<KDefault = string, VDefault = string> extends AbstractLev
 
   /** @internal */
   _chainedBatch(): LevelChainedBatch<this, KDefault, VDefault, NoriLevelWriteOptions> {
-    return new LevelChainedBatch(this, this.#checkWrite, (operations, options: NoriLevelWriteOptions) =>
+    return new LevelChainedBatch(this, (operations, options: NoriLevelWriteOptions) =>
       this.#writes.of(this.lsm.batch(operations, writeOptions(options))),
     );
   }
@@ -508,11 +470,11 @@ export class NoriLevel<KDefault = string, VDefault = string> extends AbstractLev
   /** @internal */
   async _clear(options: LevelRange & { readonly limit: number; readonly snapshot?: LevelSnapshot }): Promise<void> {
     await asLevel(async () => {
-      this.#check(options, LEVEL_CLEAR);
-      const { limit, snapshot, reverse } = options;
+      const { snapshot, reverse } = options;
+      const limit = Math.max(options.limit, -1);
       const { lower, upper } = rangeOf(rangeOptions(options));
       const range = { gte: lower, ...(upper && { lt: upper }) };
-      if (limit < 0 && snapshot === undefined && this.#holdsMany(options)) return this.lsm.deleteRange(range);
+      if (limit < 0 && snapshot == null && this.#holdsMany(options)) return this.lsm.deleteRange(range);
       let batch: BatchOperation[] = [];
       for await (const [key] of this.lsm.scan({ ...range, ...readOptions(snapshot), limit, reverse })) {
         batch.push({ type: 'delete', key });
@@ -602,8 +564,8 @@ const openFilesOption = (max: unknown): Pick<LsmOptions, 'maxOpenFiles'> => {
 };
 
 /** An iterator can be created with a closed snapshot. abstract-level rejects its reads. */
-const readOptions = (snapshot: LevelSnapshot | undefined): { readonly snapshot: Snapshot } | undefined =>
-  snapshot === undefined || snapshot.isClosed ? undefined : { snapshot: snapshot.at };
+const readOptions = (snapshot: LevelSnapshot | null | undefined): { readonly snapshot: Snapshot } | undefined =>
+  snapshot == null || snapshot.isClosed ? undefined : { snapshot: snapshot.at };
 
 const writeOptions = ({ sync, ttlMs }: NoriLevelWriteOptions): WriteOptions | undefined => {
   if (sync === undefined && ttlMs === undefined) return undefined;

@@ -27,14 +27,7 @@ import type {
   IngestOptions,
   IngestReport,
 } from './base/maintenance-types.js';
-import {
-  checkOptions,
-  checkRange,
-  checkReadOptions,
-  checkScanBounds,
-  checkWriteOptions,
-  refuseSurplus,
-} from './base/option-check.js';
+import { checkOptions, checkRange, checkReadOptions, checkWriteOptions, refuseSurplus } from './base/option-check.js';
 import { describeValue } from './base/quote.js';
 import type {
   As,
@@ -521,7 +514,6 @@ export abstract class KeyedStore {
   #checkScan(options: KeyBounds, extra: unknown): void {
     this.#assertOpen();
     checkRange(options, SCAN);
-    checkScanBounds(options);
     checkOptions(extra, AFTER_RANGE);
   }
 

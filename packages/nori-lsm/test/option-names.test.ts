@@ -1,7 +1,6 @@
 // What nori-lsm's options accept. test/cross-package/library-options.test.ts has each call's refusals.
 import { MemoryFileSystem } from 'nori-io/memory';
-import { afterEach, beforeEach, describe, expect, onTestFinished, test } from 'vitest';
-import { NoriLevel } from '../src/abstract-level.js';
+import { afterEach, beforeEach, expect, test } from 'vitest';
 import { type KeyedStore, Lsm } from '../src/index.js';
 import { utf8 } from './support.js';
 
@@ -48,35 +47,6 @@ test('an inherited bound applies', async () => {
   expect(count(range)).toBe(1);
   await store.deleteRange(range);
   expect(count()).toBe(3);
-});
-
-describe('NoriLevel', () => {
-  const openLevel = async (options: object): Promise<NoriLevel> => {
-    const level = new NoriLevel('/level', { fs, ...options });
-    onTestFinished(() => level.close());
-    await level.open();
-    return level;
-  };
-
-  test('accepts the options of classic-level, and those in extraOptions', async () => {
-    const level = await openLevel({ cacheSize: 1, blockSize: 1, extraOptions: ['plugin'], plugin: 1 });
-    await level.put('a', 'b', { sync: false, plugin: 1 });
-    await level.sublevel('s').keys({ highWaterMarkBytes: 1, fillCache: true, plugin: 1 }).all();
-    expect(await level.get('a', { fillCache: false, plugin: 1 })).toBe('b');
-  });
-
-  test('refuses unknown options although it has hooks and listeners', async () => {
-    const level = await openLevel({});
-    level.on('write', () => {}).on('clear', () => {});
-    await level.put('a', 'b', { custom: 'peer' });
-    await expect(level.put('a', 'c', { nx: true })).rejects.toThrow('has no option');
-    await expect(level.clear({ start: 'x' })).rejects.toThrow('has no option');
-    level.hooks.prewrite.add(() => {});
-    for (const options of [{ ttl: 5 }, { ifAbsent: true }, { ifNotExists: true }, { version: 1 }]) {
-      await expect(level.put('a', 'c', options)).rejects.toThrow('has no option');
-    }
-    expect(await level.get('a')).toBe('b');
-  });
 });
 
 test.each([

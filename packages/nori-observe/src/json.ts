@@ -117,8 +117,3 @@ const serialize = (given: unknown, name: string, path: string, ancestors: Set<un
  */
 export const stringifyJson = (value: unknown): string =>
   (isPlain(value, 0) ? JSON.stringify(value) : serialize(value, '', '$', new Set())) ?? refuse('$', 'undefined');
-
-/** Throws as {@link stringifyJson} does, for a caller with a serializer of its own. */
-export const checkJson = (value: unknown): void => {
-  if (!isPlain(value, 0)) serialize(value, '', '$', new Set());
-};

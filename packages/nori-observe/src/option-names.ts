@@ -8,6 +8,9 @@
  */
 export const NOT_FOR_DELETE: unique symbol = /* @__PURE__ */ Symbol.for('norikv.notForDelete');
 
+/** Rounds a duration up to whole milliseconds. Leaves an invalid one as it is, for the caller's check. */
+export const wholeMs = <T>(ms: T): T => (typeof ms === 'number' && ms > 0 ? (Math.ceil(ms) as T) : ms);
+
 /** A name in lower case and without punctuation. */
 const plainName = (name: string): string => name.toLowerCase().replace(/[^a-z\d]/g, '');
 
@@ -29,14 +32,14 @@ const NAME_LENGTH_MAX = 64;
 const SHARE_MIN = 0.58;
 
 /** The known name that resembles `name` most, if they share most of their letters. Case does not count. */
-export const nearestName = (name: string, known: Iterable<string>): string | undefined => {
+export const nearestName = (name: string, known: Iterable<string>, shareMin = SHARE_MIN): string | undefined => {
   const given = plainName(name.slice(0, NAME_LENGTH_MAX));
   let nearest: string | undefined;
   let highest = 0;
   for (const candidate of known) {
     const plain = plainName(candidate);
     const share = (2 * commonLength(given, plain)) / (given.length + plain.length);
-    if (share < SHARE_MIN || share <= highest) continue;
+    if (share < shareMin || share <= highest) continue;
     nearest = candidate;
     highest = share;
   }

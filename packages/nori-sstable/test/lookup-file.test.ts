@@ -89,6 +89,6 @@ test('entries returns copies of the newest values in any range', () => {
       reverse ? expected.reverse() : expected,
     );
   }
-  expect(() => table.entries({ gte: undefined })).toThrow('gte is undefined');
+  expect([...table.entries({ gte: undefined, lt: undefined })]).toEqual(model);
   expect(() => table.entries({ from: 'a' })).toThrow('no option "from"');
 });

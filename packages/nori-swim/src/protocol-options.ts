@@ -1,3 +1,4 @@
+import { wholeMs } from 'nori-observe/option-names';
 import { checkOptions } from './check-options.js';
 import { SwimError, shown } from './errors.js';
 import { RECORDS_MAX } from './wire/limits.js';
@@ -128,7 +129,7 @@ export function resolveProtocol(given: Partial<ProtocolOptions> = {}): ProtocolO
   checkOptions('protocol', given, Object.keys(DEFAULT_PROTOCOL));
   const options: Record<string, unknown> = { ...DEFAULT_PROTOCOL };
   for (const name of Object.keys(DEFAULT_PROTOCOL) as (keyof ProtocolOptions)[]) {
-    const value = given[name];
+    const value = name.endsWith('Ms') ? wholeMs(given[name]) : given[name];
     if (value === undefined) continue;
     const range = RANGES[name];
     if (range !== undefined && !isWithin(value, range)) {

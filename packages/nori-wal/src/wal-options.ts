@@ -9,6 +9,7 @@ import {
   systemClock,
 } from 'nori-io';
 import { type Meter, noopMeter } from 'nori-observe';
+import { wholeMs } from 'nori-observe/option-names';
 import { checkOptions } from './check-options.js';
 import { fileSystemOf } from './encryption.js';
 import type { WalRecord } from './log-reader.js';
@@ -128,13 +129,13 @@ export function resolveOptions(options: WalOptions): ResolvedWalOptions {
     compression: options.compression ?? 'none',
     preallocateBytes: options.preallocateBytes ?? 256 * KIB,
     spareSegmentsMax: options.spareSegmentsMax ?? 1,
-    syncIntervalMs: options.syncIntervalMs ?? 200,
+    syncIntervalMs: wholeMs(options.syncIntervalMs) ?? 200,
     syncBehindBytes: options.syncBehindBytes ?? 4 * MIB,
-    slowSyncMs: options.slowSyncMs ?? 250,
+    slowSyncMs: wholeMs(options.slowSyncMs) ?? 250,
     onRecords: options.onRecords,
     onRecordsFrom: options.onRecordsFrom ?? 0,
     lock: options.lock ?? true,
-    lockWaitMs: options.lockWaitMs ?? 0,
+    lockWaitMs: wholeMs(options.lockWaitMs) ?? 0,
   };
   checkSink(resolved.onRecords);
   if (resolved.durability === undefined) invalidOption('fsync must be "always", "batch" or "os"');

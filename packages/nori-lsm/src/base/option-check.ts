@@ -24,7 +24,6 @@ const checkObject = (options: unknown, { title, names, advice, code }: CallShape
  */
 export const checkRange = (range: KeyBounds, call: CallShape): void => {
   checkObject(range, call);
-  checkSnapshot(range);
   if (!('prefix' in range)) return;
   if (range.prefix != null && range.prefix.length !== 0) {
     checkBoundsIn(boundOf(range.prefix), range);
@@ -44,11 +43,6 @@ const checkBoundsIn = (prefix: Uint8Array, range: KeyBounds): void => {
   }
 };
 
-export const checkSnapshot = (options: object): void => {
-  if ('snapshot' in options && options.snapshot === undefined)
-    throw invalid('Nothing was read or written: snapshot is undefined. For the current state, omit it');
-};
-
 // The next three run once per key. Comparing with literals is several times cheaper than a lookup in `names`.
 
 /** {@link checkOptions} for a point read. */
@@ -57,7 +51,6 @@ export const checkReadOptions = (options: object): void => {
   for (const name in options) if (name !== 'snapshot') isKnown = false;
   // `keys.map(db.get, db)` passes an index.
   if (!isKnown && typeof options !== 'number') checkOptions(options, GET);
-  if (typeof options === 'object') checkSnapshot(options);
 };
 
 /** {@link checkOptions} for a put or delete. */
@@ -71,12 +64,12 @@ export const checkWriteOptions = (options: object, call: CallShape): void => {
 };
 
 /** {@link checkOptions} for a put, delete or check in a batch. */
-export const checkKeyOperation = (operation: object, call: CallShape = KEY_OPERATION): void => {
+export const checkKeyOperation = (operation: object): void => {
   let isKnown = operation.constructor === Object;
   for (const name in operation) {
-    if (name !== 'type' && name !== 'key' && name !== 'value' && !call.names.has(name)) isKnown = false;
+    if (name !== 'type' && name !== 'key' && name !== 'value' && !KEY_OPERATION.names.has(name)) isKnown = false;
   }
-  if (!isKnown) checkOptions(operation, call);
+  if (!isKnown) checkOptions(operation, KEY_OPERATION);
 };
 
 /** For an argument after a write's options. */
@@ -85,10 +78,3 @@ export const refuseSurplus = (): never => {
 };
 
 const BOUNDS = ['gte', 'gt', 'lte', 'lt'] as const;
-
-/** Beside a prefix a bound may be unset, as it is for the first page of a loop. */
-export const checkScanBounds = (range: KeyBounds): void => {
-  const unset =
-    !('prefix' in range) && BOUNDS.find((name) => name in range && (range[name] === undefined || range[name] === ''));
-  if (unset) throw invalid(`Nothing was read: ${unset} is undefined or empty. Add a prefix, or omit it`);
-};

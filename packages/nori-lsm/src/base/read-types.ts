@@ -13,7 +13,7 @@ export interface Snapshot {
 
 /** Options of a read. */
 export interface ReadOptions {
-  /** For the current state, omit it. An undefined one is refused. */
+  /** Default: the current state. */
   readonly snapshot?: Snapshot | undefined;
 }
 

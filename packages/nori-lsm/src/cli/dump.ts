@@ -83,8 +83,8 @@ const print = async <T>(items: Iterable<T>, limit: number, lineOf: (item: T) => 
 const rangeOf = (args: Arguments, encoding: TextEncoding): CursorOptions => {
   const given = ['prefix', 'gte', 'lt'].flatMap((name): [string, Uint8Array][] => {
     const text = args.text(name);
-    if (text === '' && !args.text('prefix')) throw usageFailure(`--${name} is empty; for no such limit, omit it`);
-    return text === undefined ? [] : [[name, read(text, encoding)]];
+    if (text === '' && name === 'prefix') throw usageFailure('--prefix is empty; for all keys, omit it');
+    return text ? [[name, read(text, encoding)]] : [];
   });
   return { ...Object.fromEntries(given), reverse: args.has('reverse') };
 };

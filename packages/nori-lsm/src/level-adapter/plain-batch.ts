@@ -1,11 +1,9 @@
 // The fast path for batches without hooks, listeners, sublevels or per-operation encodings. abstract-level would clone
 // each operation twice to support those.
 
-import { checkKeyOperation } from '../base/option-check.js';
 import type { BatchOperation } from '../base/write-types.js';
 import { keyOf, type Stored, storedValueOf } from './encoding.js';
-import { checkValue } from './guarded-level.js';
-import { LEVEL_WRITE } from './level-shapes.js';
+import { checkWrite } from './guarded-level.js';
 
 /** The part of an abstract-level encoding that is used here. */
 interface Encoder {
@@ -34,13 +32,13 @@ export const plainBatch = (
   const batch: BatchOperation[] = [];
   for (const given of operations) {
     if (typeof given !== 'object' || given === null || !arePlainOptions(given)) return undefined;
-    checkKeyOperation(given, LEVEL_WRITE);
+    checkWrite(given);
     const { type, key, value, ttlMs } = given as GivenOperation;
     if (key === null || key === undefined) return undefined;
     if (type === 'put') {
-      checkValue(value);
+      if (value === null || value === undefined) return undefined;
       batch.push(putOf(keyEncoding.encode(key), valueEncoding.encode(value), ttlMs));
-    } else if (type === 'del' && ttlMs === undefined) batch.push(deletionOf(keyEncoding.encode(key)));
+    } else if (type === 'del') batch.push(deletionOf(keyEncoding.encode(key)));
     else return undefined;
   }
   return batch;

@@ -1,5 +1,7 @@
 // Keyspaces as the manifest records them (docs/formats/manifest.md, "Keys").
+
 import { type Compression, codecFor } from 'nori-io';
+import { wholeMs } from 'nori-observe/option-names';
 import { LONE_SURROGATE } from '../base/bytes.js';
 import { LsmError } from '../base/errors.js';
 import { KEYSPACE_ID_MAX } from '../base/key-codec.js';
@@ -31,7 +33,8 @@ export const checkKeyspaceName = (name: string): string => {
 
 /** @throws LsmError `LSM_INVALID_OPTIONS` naming the setting and its allowed values */
 export const checkKeyspaceSettings = (settings: KeyspaceSettings): KeyspaceSettings => {
-  const { compression, blockBytes, bloomBitsPerKey, ttlMs } = settings;
+  const { compression, blockBytes, bloomBitsPerKey } = settings;
+  const ttlMs = wholeMs(settings.ttlMs);
   if (compression !== undefined) checkCompression(compression);
   checkInteger('blockBytes', blockBytes, 64, 16 * 1024 * 1024);
   checkInteger('bloomBitsPerKey', bloomBitsPerKey, 0, 64);

@@ -45,9 +45,11 @@ const latin1 = new TextDecoder('latin1');
 export const conditionOf = (key: Uint8Array, conditions: WriteConditions, keys: KeyCodec): Condition | undefined => {
   assertObject(conditions, 'options');
   const { ifAbsent, ifVersion } = conditions;
-  if (typeof ifAbsent !== 'boolean' && 'ifAbsent' in conditions)
+  // Either may be undefined if the other restricts the write.
+  const isRestricted = ifAbsent === undefined && ifVersion !== undefined;
+  if (typeof ifAbsent !== 'boolean' && 'ifAbsent' in conditions && !isRestricted)
     throw invalid(`ifAbsent must be a boolean, not ${describeValue(ifAbsent)}`);
-  if (ifVersion === undefined && 'ifVersion' in conditions) {
+  if (ifVersion === undefined && 'ifVersion' in conditions && !ifAbsent) {
     // Usually the result of `getEntry(key)?.version` for an absent key. The caller does not want an unconditional
     // write.
     throw invalid('ifVersion is undefined. Pass 0 to require that the key is absent');

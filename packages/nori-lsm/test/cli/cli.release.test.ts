@@ -114,7 +114,7 @@ test('help, version and invalid usage', async () => {
 
 test.each([
   [['dump', '.', '--prefix', ''], '--prefix is empty'],
-  [['dump', '.', '--gte', ''], '--gte is empty'],
+  [['dump', '.', '--prefix', ''], '--prefix is empty'],
   [['dump', '.', '--prefix', 'a', '--prefix', 'b'], 'more than once'],
   [['dump', '.', '--prefx', 'a'], 'did you mean --prefix?'],
   [['compact', ''], 'is empty'],

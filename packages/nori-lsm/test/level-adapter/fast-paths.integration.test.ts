@@ -194,50 +194,17 @@ describe('writes', () => {
     await db.close();
   });
 
-  test('refuse a sublevel or a second range that abstract-level would ignore', async () => {
+  test('refuse a sublevel that abstract-level would ignore', async () => {
     const db = await open();
     const sublevel = db.sublevel('sub');
     for (const store of [db, db.sublevel('other')]) {
       await store.put('a', 'old');
       await expect(store.put('a', 'new', { sublevel })).rejects.toThrow('take a sublevel');
       await expect(store.del('a', { sublevel })).rejects.toThrow('take a sublevel');
-      await expect(store.clear({ gte: '0' }, { lt: '1' })).rejects.toThrow('one object');
       expect(await store.get('a')).toBe('old');
     }
     await expect(db.batch().del('a').write({ sublevel })).rejects.toThrow('take a sublevel');
     expect(await db.get('a')).toBe('old');
-    await db.close();
-  });
-
-  test('refuse an undefined sublevel, and a promise or function as a value', async () => {
-    const db = await open();
-    const put = { type: 'put', key: 'a', value: 'v' };
-    for (const store of [db, db.sublevel('sub'), db.sublevel('sub').sublevel('nested', { valueEncoding: 'json' })]) {
-      const unset = { sublevel: undefined };
-      await expect(store.batch([{ ...put, ...unset }])).rejects.toThrow('sublevel is undefined');
-      await expect(store.batch([put], unset)).rejects.toThrow('sublevel is undefined');
-      await expect(async () => store.batch().del('a', unset).write()).rejects.toThrow('sublevel is undefined');
-      for (const value of [Promise.resolve('v'), () => 'v']) {
-        await expect(store.put('a', value)).rejects.toMatchObject({ code: 'LEVEL_INVALID_VALUE' });
-        await expect(store.batch([{ ...put, value }])).rejects.toMatchObject({ code: 'LEVEL_INVALID_VALUE' });
-        expect(() => store.batch().put('a', value)).toThrow('promise or a function');
-      }
-    }
-    expect(await db.keys().all()).toEqual([]);
-    await db.close();
-  });
-
-  test("refuse nori-lsm's own operation fields on every path", async () => {
-    const db = await open();
-    const sublevel = db.sublevel('sub');
-    await db.lsm.openKeyspace('users');
-    for (const more of [{ keyspace: 'users' }, { ifAbsent: false }, { ifVersion: undefined }]) {
-      for (const store of [db, sublevel]) {
-        await store.put('a', 'old');
-        await expect(store.batch([{ type: 'put', key: 'a', value: 'new', ...more }])).rejects.toThrow('no option');
-        expect(await store.get('a')).toBe('old');
-      }
-    }
     await db.close();
   });
 });

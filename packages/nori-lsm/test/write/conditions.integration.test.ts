@@ -155,9 +155,9 @@ test('errors name the key and its version, and invalid conditions are rejected',
   await db.put('user:42', '1');
   const error = await db.put('user:42', '2', { ifAbsent: true }).catch((thrown: LsmError) => thrown);
   expect(error).toMatchObject({ ...failed, key: utf8('user:42') });
-  expect((error as LsmError).message).toContain('key "user:42" has version 1, expected absent');
+  expect((error as LsmError).message).toContain('the key has version 1, expected absent');
   await expect(db.delete(new Uint8Array([1, 255]), { ifVersion: 7 })).rejects.toThrow(
-    'key 0x01ff is absent, expected version 7',
+    'the key is absent, expected version 7',
   );
   const invalid = { code: 'LSM_INVALID_ARGUMENT' };
   await expect(db.put('a', '1', { ifAbsent: true, ifVersion: 1 })).rejects.toMatchObject(invalid);

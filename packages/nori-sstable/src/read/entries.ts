@@ -50,8 +50,6 @@ function refuse(message: string): never {
 function checkRange(range: EntryRange): void {
   checkOptions('entries', range, NAMES);
   if ('prefix' in range && !range.prefix?.length) refuse('The prefix is empty or undefined. To read all keys, omit it');
-  const unset = (['gte', 'gt', 'lte', 'lt'] as const).find((name) => name in range && range[name] === undefined);
-  if (unset && !('prefix' in range)) refuse(`${unset} is undefined. Add a prefix, or omit it`);
   if (![undefined, 'bytes', 'text'].includes(range.as)) refuse("as must be 'bytes' or 'text'");
 }
 

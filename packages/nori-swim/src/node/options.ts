@@ -1,5 +1,6 @@
 import { types } from 'node:util';
 import type { Meter } from 'nori-observe';
+import { wholeMs } from 'nori-observe/option-names';
 import { requireLoopback } from '../address.js';
 import { checkOptions } from '../check-options.js';
 import type { AdmissionPolicy } from '../core/realms.js';
@@ -195,7 +196,8 @@ export function resolveOptions(options: SwimOptions): ResolvedOptions {
 }
 
 function resolveSeeds(options: SwimOptions): Pick<ResolvedOptions, 'seeds' | 'seedRetryMs' | 'onSeedError'> {
-  const { seeds: given = [], seedRetryMs = 2_000, onSeedError } = options;
+  const { seeds: given = [], onSeedError } = options;
+  const seedRetryMs = wholeMs(options.seedRetryMs) ?? 2_000;
   if (!Array.isArray(given)) throw new SwimError('SWIM_INVALID_OPTION', `seeds must be an array, not ${shown(given)}.`);
   // A list that was split at commas may have spaces and empty items.
   const seeds = given.map((seed) => String(seed).trim()).filter((seed) => seed !== '');

@@ -55,9 +55,12 @@ const toOperation = (given: unknown): BatchOperation => {
   const unknown = [...fields.keys()].find((name) => !allowed.includes(name));
   if (unknown !== undefined)
     throw invalid(`unknown field '${excerpt(unknown)}' of a ${kind}: ${allowedNames(unknown, allowed)}`);
+  // Either condition may be null if the other restricts the write.
+  const unset = fields.get('ifAbsent') === true ? 'if_version' : fields.get('ifVersion') != null && 'if_absent';
   const parameters = new Map<string, string>();
   for (const name of PARAMETERS[kind]) {
     const value = fields.get(jsonName(name));
+    if (value === null && name === unset) continue;
     if (value !== undefined) parameters.set(name, parameterText(jsonName(name), value));
   }
   const key = bytesOf(fields, 'key');

@@ -6,19 +6,33 @@ import { excerpt } from '../../domain/excerpt.js';
 import { announcedLength } from './read-body.js';
 import { type RouteContext, readRouteBody } from './route-context.js';
 
-/** Enough to read a chunked body that was sent by mistake, and to explain that. */
+/** Enough to read a body that was sent by mistake, and to explain that. */
 const STRAY_BODY_BYTES_MAX = 64 * 1024;
 
-/**
- * The headers that would change what a write does: conditions, this API's response headers, expiry, deduplication,
- * ranges, dry runs and method overrides. Other unknown headers must pass, because proxies and HTTP clients add their
- * own.
- */
-const WRITE_HEADER =
-  /^(x-)?(if(?!rame)|only-?if|norikv|expect.|expir|idempoten|(etag|cas|nx|(content-)?range)$)|(match|method-override|dry-?run)$|\bttl\b/;
+/** What some HTTP libraries send for a request without data. */
+const EMPTY_BODY = /^\s*(\{\s*\}|null)?\s*$/;
 
-/** In Cache-Control. Browsers send `max-age=0` on their own. */
-const LIFETIME = /max-?age="?0*[1-9]/i;
+/** The headers whose loss would change what a write does. Any other must pass, because proxies and libraries add theirs. */
+const WRITE_HEADERS: ReadonlySet<string> = new Set([
+  // Conditions, and this API's parameters.
+  'if',
+  'if-unmodified-since',
+  'etag',
+  'if-version',
+  'if-absent',
+  'ttl-ms',
+  'keep-ttl',
+  // A retry would be applied twice.
+  'idempotency-key',
+  'x-idempotency-key',
+  // The write would replace or delete what its sender means to keep.
+  'content-range',
+  'x-http-method',
+  'x-http-method-override',
+  'x-method-override',
+  'dry-run',
+  'x-dry-run',
+]);
 
 /**
  * For a write.
@@ -32,7 +46,7 @@ export const refuseIgnoredHeaders = ({ headers }: IncomingMessage, refusal?: str
       // No version has these tags, so the write would always be applied.
       if (name === 'if-none-match' && /^"\*?"$/.test(headers[name]!))
         throw invalid('If-None-Match takes a quoted version, or * without quotes');
-    } else if (WRITE_HEADER.test(name) || (name === 'cache-control' && LIFETIME.test(headers[name]!))) {
+    } else if (WRITE_HEADERS.has(name.replaceAll('_', '-')) || name.startsWith('norikv-')) {
       throw invalid(
         `The header ${excerpt(name)} is not supported, and nothing was written. Remove it. ` +
           'A key takes its condition as if_version, if_absent, If-Match or If-None-Match, and its TTL as ttl_ms',
@@ -44,9 +58,10 @@ export const refuseIgnoredHeaders = ({ headers }: IncomingMessage, refusal?: str
 /** For a request that takes only a query. @throws what `sendFailure` responds to */
 export const refuseBody = async (response: ServerResponse, context: RouteContext): Promise<void> => {
   if ('prefix' in response.req.headers) throw invalid('Prefix is no header: pass prefix in the query');
-  const hasBody =
-    response.req.headers['transfer-encoding'] === undefined
-      ? announcedLength(response.req) > 0
-      : (await readRouteBody(response, 'The body', STRAY_BODY_BYTES_MAX, context)).length > 0;
-  if (hasBody) throw invalid('This request takes no body, and was not applied: pass its parameters in the query');
+  const length = announcedLength(response.req);
+  if (response.req.headers['transfer-encoding'] === undefined && !(length > 0)) return;
+  const isEmpty =
+    !(length > STRAY_BODY_BYTES_MAX) &&
+    EMPTY_BODY.test(new TextDecoder().decode(await readRouteBody(response, 'The body', STRAY_BODY_BYTES_MAX, context)));
+  if (!isEmpty) throw invalid('This request takes no body, and was not applied: pass its parameters in the query');
 };

@@ -148,8 +148,8 @@ export const listOf = <T>(fields: Fields, name: string, lengthMax: number, conve
 export const durationOf = (fields: Fields, name: string): number => {
   const given = fields.get(name);
   if (given === undefined) return 0;
-  const value = typeof given === 'string' && /^\d+$/.test(given) ? Number(given) : given;
-  if (typeof value === 'number' && Number.isSafeInteger(value) && value > 0) return value;
+  const value = typeof given === 'string' && /^\d+(\.\d+)?$/.test(given) ? Number(given) : given;
+  if (typeof value === 'number' && value > 0 && value <= Number.MAX_SAFE_INTEGER) return Math.ceil(value);
   throw invalid(`${name} is ${shown(given)}: must be whole milliseconds from 1 to 2^53 - 1`);
 };
 

@@ -74,13 +74,3 @@ const hasC1Control = (utf8: Uint8Array): boolean => {
 /** Encodes a value for a line of text. Escapes % and control characters, and in binary data all that is not ASCII. */
 export const encodeLine = (bytes: Uint8Array): Buffer =>
   percentEncode(bytes, isUtf8(bytes) && !hasC1Control(bytes) ? PLAIN_IN_TEXT : PLAIN_IN_BINARY);
-
-/** A parameter that follows `&` instead of `?` would become part of the key, and its condition or TTL would be lost. */
-const STRAY_PARAMETER = /&(if_absent|if_version|ttl_ms|keep_ttl)=/;
-
-/** Decodes the key of a route's path. @throws NodeError `INVALID_ARGUMENT` */
-export const decodeKeyPath = (path: string): Uint8Array => {
-  const name = STRAY_PARAMETER.exec(path)?.[1];
-  if (name === undefined) return decodeKey(path);
-  throw new NodeError('INVALID_ARGUMENT', `The key has &${name}=. Begin the query with ?, or write %26 for &`);
-};

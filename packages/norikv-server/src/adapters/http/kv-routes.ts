@@ -15,7 +15,7 @@ import { parseBatch } from './batch-body.js';
 import { batchFailure, runAtomicBatch, runBatch, writtenBody, writtenStatus } from './batch-route.js';
 import { deletePrefix } from './delete-prefix-route.js';
 import { refuseBody, refuseIgnoredHeaders } from './ignored-input.js';
-import { decodeKeyPath } from './key-path.js';
+import { decodeKey } from './key-path.js';
 import { expiryOf, freshnessOf, type NodeCondition, nodeConditionOf } from './operation-parameters.js';
 import { failedHeader, onlyVersion, type Preconditions, parseTags, type Tags } from './preconditions.js';
 import { choiceParameter, parseQuery } from './query.js';
@@ -102,7 +102,7 @@ export class KvRoutes {
         return;
       }
       if (keyPath === '') throw invalid(`key has 0 bytes: allowed are 1 to ${LIMITS.keyBytesMax}. ${NO_DOTS}`);
-      const key = decodeKeyPath(keyPath);
+      const key = decodeKey(keyPath);
       if (request.method === 'PUT') await this.#put(request, response, key, search);
       else if (request.method === 'DELETE') await this.#delete(request, response, key, search);
       else await this.#get(request, response, key, search);

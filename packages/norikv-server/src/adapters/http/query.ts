@@ -53,14 +53,17 @@ export const bytesParameter = (search: string, name: string): Uint8Array | undef
   bytesParameters(search, name).find(({ length }) => length > 0);
 
 /**
- * Parses milliseconds, and returns 0 for a missing parameter. An explicit 0 is rejected, because a caller that computed
+ * Parses milliseconds, rounded up, and returns 0 for a missing parameter. An explicit 0 is rejected, because a caller that computed
  * it does not mean "unlimited".
  *
  * @param otherwise advice for a caller that sent 0
  * @throws NodeError `INVALID_ARGUMENT`
  */
 export const durationParameter = (name: string, text: string | undefined, otherwise: string): number =>
-  countParameter(name, text, LIMITS.integerMax, otherwise);
+  countParameter(name, text && roundedUp(text), LIMITS.integerMax, otherwise);
+
+/** Rounds a decimal number up. Returns any other text as it is. */
+const roundedUp = (text: string): string => (/^\d+\.\d+$/.test(text) ? `${Math.ceil(Number(text))}` : text);
 
 /** The same for a number up to `max`. @throws NodeError `INVALID_ARGUMENT` */
 export const countParameter = (name: string, text: string | undefined, max: number, otherwise: string): number => {

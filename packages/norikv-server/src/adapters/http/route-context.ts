@@ -24,6 +24,9 @@ export interface RouteContext extends BatchContext {
 
 class UnsupportedMediaType extends Error {}
 
+/** Some clients put a character set or a MIME transfer encoding into Content-Encoding. The bytes are not encoded. */
+const NO_CODING = /^(identity|none|binary|[78]bit|utf-?\d+(le|be)?|(us-)?ascii|iso-8859-\d+|latin-?1|windows-\d+)?$/i;
+
 /** Reads the body of the request. @throws what {@link sendFailure} responds to */
 export const readRouteBody = (
   response: ServerResponse,
@@ -35,7 +38,7 @@ export const readRouteBody = (
   const request = response.req;
   // Node.js decodes only `chunked`, and a read would return the encoded bytes as the value.
   const { 'content-encoding': content = 'identity', 'transfer-encoding': transfer = 'chunked' } = request.headers;
-  if (content.toLowerCase() !== 'identity')
+  if (!NO_CODING.test(content))
     throw new UnsupportedMediaType(`Content-Encoding is '${excerpt(content)}': send the body uncompressed`);
   if (transfer.toLowerCase() !== 'chunked')
     throw new NodeError('INVALID_ARGUMENT', `Transfer-Encoding is '${excerpt(transfer)}': only chunked is supported`);

@@ -217,10 +217,7 @@ export const sendScan = async (
   const problem = after && keyProblem(after);
   if (problem !== undefined) throw problem;
   const standard = `omit it for ${LIMITS.scanLimitDefault}`;
-  // Beside a prefix a bound may be empty, as it is for the first page of a script.
-  const unset = !query.has('prefix') && (['start', 'end', 'after'] as const).find((name) => query.get(name) === '');
-  if (unset)
-    throw new NodeError('INVALID_ARGUMENT', `${unset} is empty, so it bounds nothing: add a prefix, or omit it`);
+  const limit = query.get('limit') === 'Infinity' ? `${LIMITS.scanLimitMax}` : query.get('limit');
   const scan: ScanQuery = {
     ...freshnessOf(query),
     prefix: bytesParameter(search, 'prefix') ?? NO_BYTES,
@@ -229,7 +226,7 @@ export const sendScan = async (
     end: bytesParameter(search, 'end'),
     endInclusive: false,
     reverse: isOn('reverse'),
-    limit: countParameter('limit', query.get('limit'), LIMITS.scanLimitMax, standard),
+    limit: countParameter('limit', limit, LIMITS.scanLimitMax, standard),
     token: after === undefined ? NO_TOKEN : encodeToken(after),
     // JSON has the versions, which are stored with the values.
     keysOnly: keysOnly && format === 'text',

@@ -130,9 +130,6 @@ const toConsistency = (given: unknown): LeaderConsistency => {
 export const parseTxn = (text: string): TxnMessage => {
   const names = ['checks', 'reads', 'writes', 'view', 'unchanged', 'consistency'];
   const fields = knownFields(parseStrictJson(text, 'The transaction'), names);
-  for (const name of ['checks', 'unchanged']) {
-    if (fields.get(name) === null) throw invalid(`${name} is null: omit it for a transaction without such conditions`);
-  }
   const view = parseView(fields.get('view'));
   const unchanged = listOf(fields, 'unchanged', LIMITS.txnOperationsMax, toRange);
   return {

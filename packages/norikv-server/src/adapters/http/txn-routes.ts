@@ -10,7 +10,7 @@ import { expiryField } from './bytes-field.js';
 import { refuseBody, refuseIgnoredHeaders } from './ignored-input.js';
 import { INT64_RANGE, parseInt64 } from './int64-text.js';
 import { decodeBody } from './json-body.js';
-import { decodeKeyPath } from './key-path.js';
+import { decodeKey } from './key-path.js';
 import { nodeConditionOf, ttlOf } from './operation-parameters.js';
 import { bytesParameter, choiceParameter, durationParameter, parseQuery } from './query.js';
 import {
@@ -145,7 +145,7 @@ export const serveTxn = async (
     if (route === '/txn') return await sendTxn(response, context);
     await refuseBody(response, context);
     if (route === '/view') return await sendView(response, query, search, context);
-    const key = decodeKeyPath(keyPath);
+    const key = decodeKey(keyPath);
     const problem = keyProblem(key);
     if (problem !== undefined) throw problem;
     await (route === '/touch/{key}' ? sendTouch : sendIncrement)(response, key, query, context);

@@ -216,14 +216,16 @@ const watchOfBody = (body: Uint8Array): WatchQuery => {
   const initial = flag('initial');
   const cursor = fields.get('cursor') ?? undefined;
   if (cursor !== undefined && typeof cursor !== 'string') throw invalid(`cursor is ${shown(cursor)}: must be a string`);
-  const selection = (name: string, convert: (given: unknown) => Uint8Array): Uint8Array[] => {
-    const list = listOf(fields, name, LIMITS.watchRangesMax, convert);
-    if (list.length === 0 && fields.has(name)) throw invalid(`${name} is empty: list at least one, or omit the field`);
-    return list;
-  };
+  const keys = listOf(fields, 'keys', LIMITS.watchRangesMax, (given) => bytesElement(given, 'key'));
+  const prefixes = listOf(fields, 'prefixes', LIMITS.watchRangesMax, (given) =>
+    nonEmptyPrefix(bytesElement(given, 'prefix')),
+  );
+  // A watch without a selection has all keys.
+  const empty = keys.length + prefixes.length === 0 && ['keys', 'prefixes'].find((name) => fields.get(name) != null);
+  if (empty) throw invalid(`${empty} is empty: list at least one, or omit the field`);
   return {
-    keys: selection('keys', (given) => bytesElement(given, 'key')),
-    prefixes: selection('prefixes', (given) => nonEmptyPrefix(bytesElement(given, 'prefix'))),
+    keys,
+    prefixes,
     initial,
     partial: flag('partial'),
     cursor: toCursor(cursor, initial),

@@ -213,7 +213,6 @@ describe('keys over HTTP', () => {
     ['GET', '/kv/a?max_staleness_ms=soon', /max_staleness_ms is 'soon': must be an integer/],
     ['GET', '/kv/a%4', /two hex digits/],
     ['GET', '/kv/%zz', /two hex digits/],
-    ['DELETE', '/kv/a&if_version=1.2', /Begin the query with/],
     [
       'GET',
       '/kv/a?consistency=stale_ok&max_staleness_ms=0',
@@ -224,7 +223,6 @@ describe('keys over HTTP', () => {
     ['PUT', '/kv/a?ttl_ms=00', /ttl_ms is '00'/],
     ['PUT', '/kv/a?ttl_ms=1e3', /ttl_ms is '1e3'/],
     ['PUT', '/kv/a?ttl_ms=+5', /ttl_ms is ' 5'/],
-    ['PUT', '/kv/a?ttl_ms=0.5', /ttl_ms is '0.5'/],
     ['PUT', '/kv/a?ttl=5', /Unknown parameter 'ttl': allowed are ttl_ms/],
     ['PUT', '/kv/a?ttl_ms=-1', /ttl_ms is '-1': must be an integer/],
     ['PUT', '/kv/a?ttl_ms=', /ttl_ms is ''/],

@@ -9,6 +9,8 @@ let server: Awaited<ReturnType<typeof startHttpPort>>;
 beforeAll(async () => void (server = await startHttpPort()));
 afterAll(() => server.transport.close());
 afterEach(() => expect(server.node.writes).toEqual([]));
+/** For a test whose requests are applied. */
+const takeWrites = () => server.node.writes.splice(0);
 
 /** Unlike `fetch`, it sends any header, and a body with any method. */
 const send = (method: string, path: string, headers = {}, body = '') =>
@@ -51,18 +53,51 @@ test.each(ROUTES)(
 
 test.each(WRITES)('$method $path refuses the headers that it would ignore', async (route) => {
   const body = route.hasBody ? (BODIES[route.path] ?? 'v') : '';
-  const names = ['etag', 'norikv-version', 'norikv-expires-at-ms', 'idempotency-key', 'if-unmodified-since', 'x-ttl'];
-  for (const name of [...names, 'content-range', 'x-http-method-override', 'ttl-ms', 'x-cache-ttl', 'x-dry-run']) {
+  const names = ['etag', 'norikv-version', 'norikv-expires-at-ms', 'idempotency-key', 'if-unmodified-since'];
+  for (const name of [...names, 'content-range', 'x-http-method-override', 'ttl-ms', 'if_absent', 'x-dry-run']) {
     expect(await send(route.method, targetOf(route), { [name]: '1' }, body)).toMatch(new RegExp(`^400 .*${name}`));
   }
-  for (const value of ['max-age=60', 'public, S-MaxAge="060"']) {
-    expect(await send(route.method, targetOf(route), { 'cache-control': value }, body)).toMatch(/^400 .*cache-control/);
-  }
-  const fromBrowser = { 'cache-control': 'no-cache, max-age=0', 'x-ttl': '1' };
-  expect(await send(route.method, targetOf(route), fromBrowser, body)).toMatch(/^400 .*x-ttl/);
   for (const headers of [{ 'if-match': '' }, { 'if-none-match': '' }, { 'if-none-match': '""' }]) {
     expect(await send(route.method, targetOf(route), headers, body)).toMatch(/^400 .*-Match/);
   }
+});
+
+const FOREIGN_HEADERS = {
+  via: '1.1 proxy',
+  'cache-control': 'max-age=259200',
+  pragma: 'no-cache',
+  expires: '0',
+  'if-modified-since': 'Mon, 26 Jul 1997 05:00:00 GMT',
+  'x-cache-ttl': '60',
+  'x-route-match': 'default',
+  'x-envoy-expected-rq-timeout-ms': '15000',
+  'content-encoding': 'UTF-8',
+};
+
+test.each(WRITES)('$method $path ignores what proxies and HTTP libraries add', async (route) => {
+  const body = route.hasBody ? (BODIES[route.path] ?? 'v') : '';
+  const responseTo = async (headers, text) => {
+    await send('PUT', '/kv/a', {}, '1');
+    const response = await send(route.method, targetOf(route), headers, text);
+    // Some routes lack a parameter here, which they check after the headers and the body.
+    return response.startsWith('400') ? response : response.slice(0, 3);
+  };
+  expect(await responseTo(FOREIGN_HEADERS, body || '{}')).toBe(await responseTo({}, body));
+  takeWrites();
+});
+
+test('a key may look like a query, and a duration may have a fraction', async () => {
+  expect(await send('PUT', '/kv/a&if_absent=true?ttl_ms=0.5', {}, 'v')).toMatch(/^200 /);
+  const [{ key, ttlMs }] = takeWrites()[0].operations;
+  expect([Buffer.from(key).toString(), ttlMs]).toEqual(['a&if_absent=true', 1]);
+});
+
+test.each([
+  ['/txn', '{"checks":null,"reads":null,"writes":[{"type":"put","key":"a","value":"","ttlMs":1.5}],"unchanged":null}'],
+  ['/kv/?atomic=false', '[{"op":"put","key":"new","value":"1","ifVersion":null,"ifAbsent":true}]'],
+])('POST %s accepts %s', async (path, body) => {
+  expect(await send('POST', path, {}, body)).not.toMatch(/^400 /);
+  takeWrites();
 });
 
 const SELECTING = ROUTES.filter(({ method, path }) => method === 'GET' && ['/kv/', '/watch'].includes(path));
@@ -95,12 +130,10 @@ test.each([
   ['/kv/', '[{"op":"put","key":"a","value":"1","ifAbsent":true,"ifAbsent":false}]', 'twice'],
   ['/kv/', '[{"op":"put","key":"a","value":"1","ttl":1}]', 'Did you mean ttlMs'],
   ['/kv/', '[{"op":"get","key":"a","view":"AAAA"}]', 'unknown field'],
-  ['/txn', '{"checks":null}', 'checks is null'],
   ['/txn', '{"checks":[{"key":"a","version":""}]}', 'version is'],
   ['/txn', '{"unchanged":[{"prefix":""}]}', 'prefix is empty'],
   ['/txn', '{"check":[]}', 'Did you mean checks'],
   ['/watch', '{"prefixes":[""]}', 'prefix is empty'],
-  ['/watch', '{"prefixes":null}', 'prefixes is empty'],
   ['/watch', '{"keys":[]}', 'keys is empty'],
   ['/watch', '{"prefix":"a"}', 'Did you mean prefixes'],
 ])('POST %s refuses %s', async (path, body, message) =>

@@ -188,8 +188,10 @@ test('count=true counts the whole range', async () => {
   }
 });
 
-test('a range without a prefix refuses an empty bound', async () => {
-  const statusOf = async (query) => (await get(`/kv/?${query}`)).status;
-  const queries = ['start=a&end=', 'start=&end=b', 'after=&end=b', 'prefix=a&start=&end=&after='];
-  expect(await Promise.all(queries.map(statusOf))).toEqual([400, 400, 400, 200]);
+test('an empty bound is none, and a range whose start has passed its end is empty', async () => {
+  await put('a', 'b');
+  for (const query of ['limit=Infinity', 'start=&end=', 'after='])
+    expect(await keysOf(`/kv/?${query}`), query).toEqual(['a', 'b']);
+  for (const query of ['start=z&end=a', 'start=z&end=a&reverse=true'])
+    expect(await keysOf(`/kv/?${query}`)).toEqual([]);
 });

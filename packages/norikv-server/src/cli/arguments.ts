@@ -98,7 +98,8 @@ export const parseDurationMs = (option: string, text: string): number => {
   // Elsewhere, a capital M means months.
   const match = /\dM\s*$/.test(text) ? null : /^(\d+(?:\.\d+)?)(ms|s|m|h|d)$/.exec(asWord(text));
   const durationMs = match === null ? Number.NaN : Number(match[1]) * UNITS_MS[match[2] as keyof typeof UNITS_MS];
-  if (durationMs >= 1 && durationMs <= Number.MAX_SAFE_INTEGER) return Math.round(durationMs);
+  // `toFixed` drops the error of the multiplication, by which 1.1h would become a millisecond longer.
+  if (durationMs > 0 && durationMs <= Number.MAX_SAFE_INTEGER) return Math.ceil(Number(durationMs.toFixed(4))) || 1;
   throw usageFailure(
     `${option}: ${shown(text)} is not allowed; allowed: a positive duration with a unit, such as 500ms, 30s, 5m, 2h, 1d`,
   );

@@ -12,7 +12,7 @@ import { isTransient, withRetries } from './bulk.js';
 import { CommandFailure, usageFailure } from './failure.js';
 import { keyCell, writeJson, writeResult } from './output.js';
 import { type SessionOptions, sessionOptions, withClient } from './session.js';
-import { keyNotFound, refuseWildcard } from './wildcards.js';
+import { keyNotFound } from './wildcards.js';
 
 interface DeleteFlags {
   readonly ifVersion?: string;
@@ -65,11 +65,6 @@ const rangeOf = ({ prefix, start, after, end }: DeleteFlags): TextRange => {
   };
 };
 
-/** A bound begins with the prefix, so beside one a `*` is meant literally. */
-const refusePattern = ({ prefix, ...bounds }: TextRange): void => {
-  if (Object.keys(bounds).length === 0) refuseWildcard(prefix);
-};
-
 const deleteKey = async (session: SessionOptions, key: string, ifVersion: string | undefined): Promise<void> => {
   const condition = ifVersion === undefined ? {} : { ifVersion: parseVersion('--if-version', ifVersion) };
   const { deleted, version } = await withClient(session, (client) => client.delete(key, condition));
@@ -95,7 +90,6 @@ const previewKeys = async (session: SessionOptions, range: TextRange): Promise<v
     };
     return Promise.all([client.count(range), end(false), end(true)]);
   });
-  if (count === 0) refusePattern(range);
   const cell = (key: Uint8Array | undefined): string => (key === undefined ? '-' : displayKey(key));
   const ends = first && last && { ...bytesField('first', first), ...bytesField('last', last) };
   const span = ends ? `, from ${cell(first)} to ${cell(last)}` : '';
@@ -119,7 +113,6 @@ const deleteKeys = async (session: SessionOptions, range: TextRange): Promise<vo
     throw new CommandFailure(code ?? 'INTERNAL', `${asSentence(message)} ${count}. Run the command again to continue.`);
   }
   const { deleted } = progress;
-  if (deleted === 0) refusePattern(range);
   await writeResult(session.output, {
     json: { prefix, deleted },
     table: { PREFIX: keyCell(prefix), DELETED: String(deleted) },

@@ -1,6 +1,6 @@
 // norikv export: the keys of a cluster or a backup, as JSON Lines on stdout.
 import { Command } from 'commander';
-import { takeBound, takePrefix, takeText } from './arguments.js';
+import { takePrefix, takeText } from './arguments.js';
 import { addKeyOptions, type BackupKeyFlags } from './backup/keys.js';
 import { usageFailure } from './failure.js';
 import { restrictOutput } from './output.js';
@@ -21,7 +21,7 @@ export const exportCommand = (): Command =>
     .description('Print keys with their values and expiry as JSON Lines, from the cluster or from a backup')
     .option('--prefix <TEXT>', 'export only keys with this prefix', takePrefix)
     .option('--start <KEY>', 'export only keys from this one upwards', takeText('--start'))
-    .option('--end <KEY>', 'export only keys below this one', takeBound('--end'))
+    .option('--end <KEY>', 'export only keys below this one', takeText('--end'))
     .option('--after <KEY>', 'continue an export after this key, which was its last', takeText('--after'))
     .option('--snapshot', "read the cluster's keys at one instant (default); a backup always has one instant")
     .option('--no-snapshot', 'read each page from current data, so that the export outlasts the loss of a node')
@@ -44,7 +44,7 @@ export const exportCommand = (): Command =>
       if (from === undefined && (tempDir !== undefined || keyFlags.unencrypted)) {
         throw usageFailure('--temp-dir and --unencrypted require --from DEST');
       }
-      const range = { prefix: prefix ?? '', bounds: boundsOf({ prefix, start, after, end }) };
+      const range = { prefix: prefix ?? '', bounds: boundsOf({ start, after, end }) };
       const backup = from === undefined ? undefined : { ...keyFlags, from, at, tempDir: parseTempDir(tempDir) };
       restrictOutput();
       const { runExport } = await import('./transfer/run-export.js');

@@ -9,6 +9,7 @@ const MAY_BE_EMPTY: ReadonlySet<string | undefined> = new Set([
   '--value',
   '--start',
   '--after',
+  '--end',
   '--cursor',
   '--zones',
   ...SETTINGS.filter(({ refusesEmpty }) => !refusesEmpty).map(flagOf),

@@ -31,11 +31,6 @@ export const putCommand = (): Command =>
       if (flags.ifAbsent && flags.ifVersion !== undefined) {
         throw usageFailure('--if-absent and --if-version are mutually exclusive');
       }
-      // Editors turn two hyphens into a dash. The key would be overwritten with the name of the condition.
-      if (/^[\u2013\u2014]-?if-(absent|version)\b/.test(value))
-        throw usageFailure(
-          'the value looks like an option with a dash; write --if-absent or --if-version with two hyphens',
-        );
       if (flags.keepTtl && flags.ttl !== undefined) throw usageFailure('--keep-ttl and --ttl are mutually exclusive');
       const conditions = {
         keepTtl: flags.keepTtl,
@@ -44,11 +39,6 @@ export const putCommand = (): Command =>
         ...(flags.ifVersion === undefined ? {} : { ifVersion: parseVersion('--if-version', flags.ifVersion) }),
       };
       const bytes = value === '-' ? await readStdin() : value;
-      if (value === '-' && bytes.length === 0) {
-        throw usageFailure(
-          "stdin is empty, as after a failed command; nothing was written. For an empty value, give ''",
-        );
-      }
       const { version } = await withClient(session, (client) => client.put(key, bytes, conditions)).catch(
         (error: NoriError) => {
           // In other commands, this code stands for an existing file or user.

@@ -1,6 +1,5 @@
 // The flags with which `scan` and `export` select a range of keys.
 import type { ScanOptions } from 'norikv-client';
-import { usageFailure } from './failure.js';
 
 export interface RangeFlags {
   readonly prefix?: string | undefined;
@@ -12,10 +11,8 @@ export interface RangeFlags {
 
 export type Bounds = { readonly [Name in keyof Pick<ScanOptions, 'gt' | 'gte' | 'lt'>]: string };
 
-/** As in the REST API. Beside a prefix an empty key is no bound, for a script's first page. */
-export const boundsOf = ({ prefix, start, after, end, reverse }: RangeFlags): Bounds => {
-  if (prefix === undefined && (start === '' || after === ''))
-    throw usageFailure(`${start === '' ? '--start' : '--after'} is empty; add --prefix, or omit it`);
+/** As in the REST API. An empty key is no bound, as on a script's first page. */
+export const boundsOf = ({ start, after, end, reverse }: RangeFlags): Bounds => {
   const lower = start ? { gte: start } : {};
   const upper = end ? { lt: end } : {};
   const isAbove = (key: string | undefined, other: string | undefined): boolean =>

@@ -7,7 +7,7 @@ import { EntryWriter } from '../adapters/http/entry-writer.js';
 import { formatVersion } from '../adapters/http/version-text.js';
 import { displayKey } from '../domain/display-text.js';
 import type { ScanEntry } from '../domain/kv/read.js';
-import { parseInteger, takeBound, takePrefix, takeText } from './arguments.js';
+import { parseInteger, takePrefix, takeText } from './arguments.js';
 import { usageFailure } from './failure.js';
 import { addFreshness, type FreshnessFlags, parseFreshness } from './freshness.js';
 import {
@@ -22,7 +22,6 @@ import {
 } from './output.js';
 import { boundsOf, type RangeFlags } from './range-flags.js';
 import { sessionOptions, withClient, withSnapshotClient } from './session.js';
-import { refuseWildcard } from './wildcards.js';
 
 interface ScanFlags extends FreshnessFlags, RangeFlags {
   readonly limit?: string;
@@ -38,7 +37,7 @@ export const scanCommand = (): Command =>
     .description('List keys in byte order, one key<TAB>value per line')
     .option('--prefix <TEXT>', 'list only keys with this prefix', takePrefix)
     .option('--start <KEY>', 'list only keys from this one upwards, also with --reverse', takeText('--start'))
-    .option('--end <KEY>', 'list only keys below this one, also with --reverse', takeBound('--end'))
+    .option('--end <KEY>', 'list only keys below this one, also with --reverse', takeText('--end'))
     .option('--after <KEY>', 'continue a listing after this key, which was its last', takeText('--after'))
     .option('--limit <N>', 'stop after this many keys')
     .option('--reverse', 'descending order')
@@ -49,7 +48,9 @@ export const scanCommand = (): Command =>
     .action(async (flags: ScanFlags, command: Command) => {
       const session = sessionOptions(command);
       const limit =
-        flags.limit === undefined ? undefined : parseInteger('--limit', flags.limit, 1, Number.MAX_SAFE_INTEGER);
+        flags.limit === undefined || flags.limit === 'Infinity'
+          ? undefined
+          : parseInteger('--limit', flags.limit, 1, Number.MAX_SAFE_INTEGER);
       const freshness = parseFreshness(flags);
       const snapshot = flags.snapshot ?? freshness.consistency !== 'stale_ok';
       const query = {
@@ -67,10 +68,6 @@ export const scanCommand = (): Command =>
       const { output } = session;
       const keysOnly = flags.keysOnly === true;
       await (snapshot ? withStoppableSnapshot : withClient)(session, async (client) => {
-        const { prefix } = flags;
-        if (prefix?.includes('*') && (await countKeys(client, { ...freshness, snapshot, prefix, limit: 1 })) === 0) {
-          refuseWildcard(prefix);
-        }
         if (flags.count) return writeCount(await countKeys(client, query), output);
         if (output === 'plain') return writePlain(client.scan({ ...query, keysOnly }));
         // These formats have the versions, which are stored with the values.

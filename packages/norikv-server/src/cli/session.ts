@@ -4,7 +4,7 @@ import { type Command, Option } from 'commander';
 import type { Credentials, NoriClient, NoriError } from 'norikv-client';
 import { ConfigError } from '../config/config-error.js';
 import { trimmed } from '../config/text.js';
-import { nonEmptyVariable, unknownVariables } from '../config/variables.js';
+import { addressVariable, misspeltVariables, nonEmptyVariable } from '../config/variables.js';
 import { displayKey } from '../domain/display-text.js';
 import { parseChoice, parseEndpoints, parseInteger, parsePath, parseScheme } from './arguments.js';
 import { usageFailure } from './failure.js';
@@ -46,8 +46,8 @@ export const addSessionOptions = (program: Command): Command =>
     .option('--certs-dir <DIR>', 'use TLS, and trust ca.crt in this directory (env: NORIKV_CERTS_DIR)')
     .option('--token-file <FILE>', 'file with the token (env: NORIKV_TOKEN_FILE, or NORIKV_TOKEN for the token)')
     .hook('preAction', (_, command) => {
-      const unknown = unknownVariables(process.env);
-      if (unknown.length > 0) throw new ConfigError('INVALID_CONFIG', unknown);
+      const misspelt = misspeltVariables(process.env);
+      if (misspelt.length > 0) throw new ConfigError('INVALID_CONFIG', misspelt);
       // `certs-dir` is also a node setting, and Commander gives the flag to the program alone.
       const { certsDir } = program.opts<GlobalFlags>();
       if (certsDir !== undefined) command.setOptionValueWithSource('certsDir', certsDir, 'cli');
@@ -82,6 +82,9 @@ export const sessionOptions = (command: Command): SessionOptions => {
 
 const loadCredentials = async (command: Command): Promise<Credentials> => {
   const given = command.optsWithGlobals<GlobalFlags>();
+  const address = command.getOptionValueSourceWithGlobals('endpoints') === 'default' && addressVariable(process.env);
+  // The default endpoint may belong to another cluster.
+  if (address) throw usageFailure(`${address} does not select the cluster; pass --endpoints, or set NORIKV_ENDPOINTS`);
   const scheme = parseScheme(given.endpoints);
   if (scheme === 'http' && given.certsDir !== undefined) {
     throw usageFailure('--certs-dir selects TLS, but the endpoints begin with http://; remove one of the two');

@@ -1,5 +1,5 @@
 // Other stores select keys by pattern. Here `*` is an ordinary character.
-import { CommandFailure, EXIT, usageFailure } from './failure.js';
+import { CommandFailure, EXIT } from './failure.js';
 
 const ADVICE = '* is not a wildcard; to select the keys that begin with TEXT, use --prefix TEXT';
 
@@ -9,8 +9,3 @@ export const keyNotFound = (key: string): CommandFailure =>
     `There is no key ${JSON.stringify(key)}.${key.includes('*') ? ` ${ADVICE}.` : ''}`,
     EXIT.notFound,
   );
-
-/** For a prefix that has matched nothing. An empty result would pass for a complete export or delete. */
-export const refuseWildcard = (prefix: string | undefined): void => {
-  if (prefix?.includes('*')) throw usageFailure(`no key has this prefix, and ${ADVICE}`);
-};

@@ -11,7 +11,7 @@ import { partialConfigSchema } from './schema.js';
 import { securityModesOf } from './security-modes.js';
 import { AUTO, environmentOf, SETTINGS, type Setting } from './settings.js';
 import { pathProblem, shown, trimmed, withoutKeys } from './text.js';
-import { unknownVariables } from './variables.js';
+import { misspeltVariables } from './variables.js';
 import { autoWorkers, checkWorkers, defaultGroups, nodeBudgetBytes, workerMemory } from './workers.js';
 import type { ConfigFile } from './yaml-file.js';
 
@@ -76,7 +76,7 @@ export const loadConfig = async (sources: ConfigSources): Promise<LoadedConfig> 
   const misuse = optionsProblem('loadConfig', sources, SOURCE_NAMES);
   if (misuse !== undefined) throw new ConfigError('INVALID_CONFIG', [misuse]);
   const file = await readConfigFile(sources);
-  const problems = unknownVariables(sources.env);
+  const problems = misspeltVariables(sources.env);
   const layers: Layer[] = [
     checkLayer(flagValues(sources.flags), (key) => ({ kind: 'flag', name: `--${key}` }), problems),
     checkLayer(environmentValues(sources.env), (key) => ({ kind: 'env', name: environmentName(key) }), problems),

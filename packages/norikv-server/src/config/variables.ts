@@ -1,4 +1,5 @@
-// The `NORIKV_*` environment variables. An ignored one could mean plaintext, another directory or another cluster.
+// The `NORIKV_*` environment variables. A misspelt one could mean plaintext, another directory or another cluster, but
+// applications, images and Docker links have variables with this prefix too.
 import { nearestName } from 'nori-observe/option-names';
 import { ConfigError } from './config-error.js';
 import { environmentOf, SETTINGS } from './settings.js';
@@ -24,22 +25,40 @@ const KNOWN: readonly string[] = [
   'NORIKV_LOCK_RUNS',
 ];
 
-/** Kubernetes sets these for each Service, such as `norikv-client`. Its `*_PORT` is a URL, unlike a mistaken one. */
-const isServiceLink = (name: string, value: string): boolean =>
-  /_SERVICE_(HOST|PORT(_\w+)?)$|_PORT_\d+_(TCP|UDP|SCTP)(_(PROTO|PORT|ADDR))?$/.test(name) ||
-  (name.endsWith('_PORT') && /^(tcp|udp|sctp):\/\//.test(value));
+const ENDINGS = KNOWN.map((name) => name.replace(PREFIX, ''));
 
-/** One line for each unknown variable. No line shows a value, which may be a secret. */
-export const unknownVariables = (env: Environment): string[] =>
+/** `ENDPOINT` and `ENCRYPTION_KEY` are near misses, but an application's `NODE_IP` is not. */
+const NEAR_SHARE_MIN = 0.85;
+
+/** The names that other stores give to their address. */
+const ADDRESSES = ['URL', 'URI', 'HOST', 'HOSTS', 'ADDR', 'ADDRESS', 'SERVER', 'SERVERS'].map(
+  (name) => `NORIKV_${name}`,
+);
+
+const lettersOf = (name: string): string => [...name.toUpperCase()].sort().join('');
+
+/** The known name that `ending` misspells, if any. */
+const meantBy = (ending: string): string | undefined =>
+  nearestName(ending, ENDINGS, NEAR_SHARE_MIN) ??
+  ENDINGS.find((known) => lettersOf(known) === lettersOf(ending)) ??
+  // An ignored key would mean plaintext.
+  (/^(BACKUP|ENCRYPTION)_(ENCRYPTION_)?KEY/i.test(ending) ? nearestName(ending, ENDINGS) : undefined);
+
+/** One line for each near miss of a known variable. No line shows a value, which may be a secret. */
+export const misspeltVariables = (env: Environment): string[] =>
   Object.entries(env).flatMap(([name, value]) => {
-    if (value === undefined || !PREFIX.test(name) || isServiceLink(name, value)) return [];
+    if (value === undefined || !PREFIX.test(name)) return [];
     // On Windows, `process.env` finds a variable in any case.
     if (KNOWN.includes(name.toUpperCase()) && env[name.toUpperCase()] === value) return [];
-    const endings = KNOWN.map((known) => known.replace(PREFIX, ''));
-    const nearest = nearestName(name.replace(PREFIX, ''), endings);
-    const advice = nearest === undefined ? '' : `did you mean NORIKV_${nearest}? `;
-    return `${/^\w+$/.test(name) ? name : shown(name)}: unknown variable; ${advice}Rename or unset it`;
+    const ending = name.replace(PREFIX, '');
+    // A Docker link passes on each variable of the linked container behind `ENV_`.
+    const meant = ending.startsWith('ENV_') ? undefined : meantBy(ending);
+    if (meant === undefined) return [];
+    return `${/^\w+$/.test(name) ? name : shown(name)}: unknown variable; did you mean NORIKV_${meant}? Rename or unset it`;
   });
+
+/** A variable that looks like the cluster's address, and that no command reads. */
+export const addressVariable = (env: Environment): string | undefined => ADDRESSES.find((name) => env[name]);
 
 /**
  * Reads a variable that selects a cluster, credentials or keys. Undefined if it is unset.

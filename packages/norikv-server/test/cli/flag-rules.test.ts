@@ -23,7 +23,12 @@ const flagsAfter = (path, ...words) => {
 };
 
 /** A read's bound, a value, and the ways to say "none" that select no keys. The settings have their own test. */
-const MAY_BE_EMPTY = ['scan --start', 'scan --after', 'watch --cursor', 'lock --value', 'leaders --zones'];
+const MAY_BE_EMPTY = [
+  ...['scan', 'export'].flatMap((name) => ['start', 'after', 'end'].map((flag) => `${name} --${flag}`)),
+  'watch --cursor',
+  'lock --value',
+  'leaders --zones',
+];
 const isSetting = (flag) => SETTINGS.some(({ key, refusesEmpty }) => `--${key}` === flag && !refusesEmpty);
 /** Valid for every flag that has a parser. */
 const [A, B] = ['aaaaaaaaaaaa', 'bbbbbbbbbbbb'];
@@ -89,10 +94,23 @@ test.each(['NORIKV_TOKEN', 'NORIKV_TOKEN_FILE'])('%s is refused for a node that 
   for (const flags of [{ tls: 'off' }, { auth: 'off' }, { certsDir: 'a', tls: 'allow' }]) await loadStartConfig(flags);
 });
 
-test('a command refuses an unknown variable', async () => {
+test('a command refuses a misspelt variable', async () => {
   vi.stubEnv('NORIKV_ENDPOINT', 'a');
   await expect(parse(['config', 'print'])).rejects.toThrow('did you mean NORIKV_ENDPOINTS');
   await expect(parse(['key', 'list', 'a'])).rejects.toThrow('did you mean NORIKV_ENDPOINTS');
+});
+
+test("an application's NORIKV_URL stops only a command that would connect to the default endpoint", async () => {
+  vi.stubEnv('NORIKV_URL', 'a');
+  const connect = (...flags) => {
+    const program = buildProgram();
+    find(['status'], program).action((_, command) => sessionOptions(command).credentials());
+    return program.parseAsync(['status', ...flags], { from: 'user' });
+  };
+  await expect(connect()).rejects.toThrow('NORIKV_URL does not select the cluster');
+  await connect('--endpoints', '127.0.0.1:7447');
+  vi.stubEnv('NORIKV_ENDPOINTS', '127.0.0.1:7447');
+  await connect();
 });
 
 test('a flag is no value, unless it follows an equals sign', () => {
@@ -103,8 +121,6 @@ test('a flag is no value, unless it follows an equals sign', () => {
 
 test.each([
   [['put', 'k', 'v', '--ttl', '1M'], '--ttl'],
-  [['scan', '--start', ''], '--start is empty'],
-  [['scan', '--after', ''], '--after is empty'],
   [['config', 'check', '--encryption-key-once'], 'needs an encryption key'],
 ])('%j is refused before anything is sent', async (words, message) => {
   await expect(parse(words)).rejects.toThrow(message);

@@ -46,21 +46,29 @@ test.each([
   ['increment n --ttl 90000', /^USAGE.*with a unit/],
   ['get n --consistency stale_ok --max-staleness 5', /^USAGE.*with a unit/],
   ['history --from none --interval 5', /^USAGE.*with a unit/],
-  ['delete --prefix t:*', /^USAGE.*not a wildcard/],
+  ['delete --prefix t:*', /^OK 0 deleted/],
   ['delete t:*', /^NOT_FOUND.*not a wildcard/],
   ['get t:*', /^NOT_FOUND.*not a wildcard/],
-  ['scan --prefix t:*', /^USAGE.*not a wildcard/],
+  ['scan --prefix t:* --count', /^0/],
+  ['scan --start= --after= --end= --count', /^5/],
+  ['scan --start z --end a --limit Infinity --count', /^0/],
+  ['put dash \u2014if-absent --ttl 0.5ms', /^OK/],
   ['scan --prefix star*', /^star\*\tv\n$/],
 ])('%s', async (line, output) => expect(await run(...line.split(' '))).toMatch(output));
 
 test.each([
-  ['put', 'n', '-'],
   ['import', '-'],
   ['txn', '-'],
 ])('%s refuses an empty standard input', async (...args) => {
   const stdin = vi.spyOn(process, 'stdin', 'get').mockReturnValue(Readable.from([]));
   expect(await run(...args).finally(() => stdin.mockRestore())).toMatch(/is empty/);
   expect(await cluster.client.getString('n')).toBe('1');
+});
+
+test('put stores an empty standard input', async () => {
+  const stdin = vi.spyOn(process, 'stdin', 'get').mockReturnValue(Readable.from([]));
+  expect(await run('put', 'empty', '-').finally(() => stdin.mockRestore())).toMatch(/^OK/);
+  expect(await cluster.client.getString('empty')).toBe('');
 });
 
 test('an import of the JSON of a scan keeps the expiry', async () => {

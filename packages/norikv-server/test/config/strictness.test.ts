@@ -43,18 +43,25 @@ test.each([
   ['norikv_encryption_key_file', 'NORIKV_ENCRYPTION_KEY_FILE'],
   ['\ufeffNORIKV_TLS', 'NORIKV_TLS'],
   ['NORIKV_ENDPOINT', 'NORIKV_ENDPOINTS'],
-  ['NORIKV_HTTP_PORT', 'NORIKV_HTTP_ADDR'],
+  ['NORIKV_TSL', 'NORIKV_TLS'],
+  ['NORIKV_ENCRYPTION_KEY', 'NORIKV_ENCRYPTION_KEY_FILE'],
+  ['NORIKV_BACKUP_KEY_FILE', 'NORIKV_BACKUP_ENCRYPTION_KEY_FILE'],
 ])('the variable %s is refused, with the name %s and without its value', async (name, nearest) => {
   const { message } = await load({ env: { [name]: 'secret' } }).catch((error) => error);
   expect(message).toContain(`unknown variable; did you mean ${nearest}?`);
   expect(message).not.toContain('secret');
 });
 
-test("the variables of clients and of Kubernetes' service links are accepted", async () => {
+test('the variables of clients, of other programs and of service links are accepted', async () => {
   const env = {
     NORIKV_TOKEN: 'a',
     NORIKV_LOCK_TOKEN: '1.1',
     NORIKV_ZONE: '',
+    ...Object.fromEntries(
+      'URL HOST VERSION IMAGE NAME PORT HTTP_PORT NODE_IP PREFIX TTL TIMEOUT_MS PASSWORD ENV_NORIKV_ENCRYPTION_KEY_COMMAND'
+        .split(' ')
+        .map((name) => [`NORIKV_${name}`, 'a']),
+    ),
     NORIKV_SERVICE_HOST: '127.0.0.1',
     NORIKV_CLIENT_SERVICE_PORT_RPC: '7447',
     NORIKV_CLIENT_PORT: 'tcp://127.0.0.1:7447',

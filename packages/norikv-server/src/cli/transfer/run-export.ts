@@ -12,7 +12,6 @@ import { exitEarly, flushErrors, writeOut } from '../output.js';
 import { type Bounds, boundsTest } from '../range-flags.js';
 import { type SessionOptions, withClient, withSnapshotClient } from '../session.js';
 import { StopSignal } from '../stop-signal.js';
-import { refuseWildcard } from '../wildcards.js';
 import { withOutcome } from './outcome.js';
 import { gapJson, gapLine, salvageFailure } from './salvage-report.js';
 import { withTempDir } from './temp-dir.js';
@@ -74,7 +73,6 @@ export const runExport = async (
         print(client.scan({ ...(prefix !== '' && { prefix }), ...bounds, withExpiry: true, snapshot })),
       )
     : withBackupKeys(source, prefix, printWithin));
-  if (keys === 0) refuseWildcard(prefix);
   progress.note(session.output === 'json' ? JSON.stringify({ keys }) : countLine(keys));
 };
 

@@ -10,7 +10,6 @@ import { CommandFailure, describeFailure } from '../failure.js';
 import { writeError, writeResult } from '../output.js';
 import { type SessionOptions, withClient } from '../session.js';
 import { StopSignal } from '../stop-signal.js';
-import { refuseWildcard } from '../wildcards.js';
 import { ImportInput } from './import-input.js';
 import { withOutcome } from './outcome.js';
 
@@ -178,7 +177,6 @@ class Import {
 
 export const runImport = async (options: ImportOptions, session: SessionOptions): Promise<void> => {
   const { rows, written, existing, expired, outsidePrefix } = await new Import(options, session).run();
-  if (rows > 0 && outsidePrefix === rows) refuseWildcard(options.prefix);
   const { isDryRun } = options;
   const skipped = Object.entries({ existing, expired, 'outside the prefix': outsidePrefix })
     .filter(([, count]) => count > 0)

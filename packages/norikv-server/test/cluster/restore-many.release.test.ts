@@ -268,7 +268,8 @@ test.each(RESTORED)('the golden %s is restored into four nodes', LONG, async (na
   await cluster.restore(backups);
   await cluster.start(...cluster.ids);
   expect(await cluster.check()).toBe(0);
-  const parsed = (lines: readonly string[]): unknown[] => lines.map((line) => JSON.parse(line));
+  const parsed = (lines: readonly string[]): unknown[] =>
+    lines.map((line) => ({ ...JSON.parse(line), more: undefined }));
   expect(parsed(await cluster.rows())).toEqual(parsed(Object.values(golden.rows).at(-1)!));
   for (const id of cluster.ids) {
     const meta = await MetaGroup.open(

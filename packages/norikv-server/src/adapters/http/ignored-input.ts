@@ -12,27 +12,34 @@ const STRAY_BODY_BYTES_MAX = 64 * 1024;
 /** What some HTTP libraries send for a request without data. */
 const EMPTY_BODY = /^\s*(\{\s*\}|null)?\s*$/;
 
+/** A header's name without `X-` and punctuation. */
+const plainName = (name: string): string => name.toLowerCase().replace(/^x-|[-_]/g, '');
+
 /** The headers whose loss would change what a write does. Any other must pass, because proxies and libraries add theirs. */
-const WRITE_HEADERS: ReadonlySet<string> = new Set([
-  // Conditions, and this API's parameters.
-  'if',
-  'if-unmodified-since',
-  'etag',
-  'if-version',
-  'if-absent',
-  'ttl-ms',
-  'keep-ttl',
-  // A retry would be applied twice.
-  'idempotency-key',
-  'x-idempotency-key',
-  // The write would replace or delete what its sender means to keep.
-  'content-range',
-  'x-http-method',
-  'x-http-method-override',
-  'x-method-override',
-  'dry-run',
-  'x-dry-run',
-]);
+const WRITE_HEADERS: ReadonlySet<string> = new Set(
+  [
+    // Conditions. The first two are evaluated only in this spelling.
+    'If-Match',
+    'If-None-Match',
+    'If-Not-Match',
+    'If-Unmodified-Since',
+    'If',
+    'ETag',
+    // This API's parameters.
+    'If-Version',
+    'If-Absent',
+    'TTL-Ms',
+    'Keep-TTL',
+    // A retry would be applied twice.
+    'Idempotency-Key',
+    // The write would replace or delete what its sender means to keep.
+    'Content-Range',
+    'HTTP-Method',
+    'HTTP-Method-Override',
+    'Method-Override',
+    'Dry-Run',
+  ].map(plainName),
+);
 
 /**
  * For a write.
@@ -46,7 +53,7 @@ export const refuseIgnoredHeaders = ({ headers }: IncomingMessage, refusal?: str
       // No version has these tags, so the write would always be applied.
       if (name === 'if-none-match' && /^"\*?"$/.test(headers[name]!))
         throw invalid('If-None-Match takes a quoted version, or * without quotes');
-    } else if (WRITE_HEADERS.has(name.replaceAll('_', '-')) || name.startsWith('norikv-')) {
+    } else if (WRITE_HEADERS.has(plainName(name)) || name.startsWith('norikv-')) {
       throw invalid(
         `The header ${excerpt(name)} is not supported, and nothing was written. Remove it. ` +
           'A key takes its condition as if_version, if_absent, If-Match or If-None-Match, and its TTL as ttl_ms',

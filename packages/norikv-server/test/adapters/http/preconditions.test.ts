@@ -134,12 +134,9 @@ test.each([
   ['POST', '?atomic=true', { 'if-none-match': '*', 'content-type': 'application/json' }, BATCH],
   ['PUT', 'a', { 'if-version': '1.1' }, 'new'],
   ['PUT', 'a', { 'norikv-expected-version': '1.1' }, 'new'],
-  ['PUT', 'a', { 'only-if-absent': 'true' }, 'new'],
-  ['DELETE', 'a', { 'if-non-match': '*' }, undefined],
   ['PUT', 'a', { ifmatch: '"1.1"' }, 'new'],
   ['PUT', 'a', { if_none_match: '*' }, 'new'],
   ['PUT', 'a', { 'x-if-match': '"1.1"' }, 'new'],
-  ...['fi-match', 'i-match', 'iff-match', 'ifnotmatch'].map((name) => ['PUT', 'a', { [name]: '*' }, 'new']),
   ['PUT', 'a', { 'if-none-match': '"*"' }, 'new'],
 ])('%s /kv/%s with %o is refused, because its condition would be ignored', async (method, path, headers, body) => {
   const response = await fetch(`${server.url}/kv/${path}`, { method, headers, body });

@@ -145,7 +145,8 @@ export class TlsFrontEnd {
       ciphers: CIPHERS,
       ecdhCurve: GROUPS,
       secureOptions: constants.SSL_OP_NO_RENEGOTIATION,
-      ALPNProtocols: PROTOCOLS[port],
+      // In the client's order. Node.js's `fetch` prefers HTTP/1.1, where an abort closes a dead connection.
+      ALPNCallback: ({ protocols }) => protocols.find((protocol) => PROTOCOLS[port].includes(protocol)),
     });
     server.on('secureConnection', (socket) => {
       const handshake = this.#handshakes.get(endpointsOf(socket));

@@ -98,6 +98,20 @@ describe.each(['rpc', 'http'] as const)('the %s port', (name) => {
     expect([handshakes('ok'), handshakes('closed'), timeouts.size]).toEqual([4, 0, 0]);
   });
 
+  test("selects the first of the client's protocols that it serves", async () => {
+    const { secure } = await start(name);
+    const select = async (...ALPNProtocols: string[]) => {
+      const socket = secure({ ALPNProtocols });
+      await once(socket, 'secureConnect');
+      const { alpnProtocol } = socket;
+      socket.destroy();
+      return alpnProtocol;
+    };
+    expect(await select('http/1.1', 'h2')).toBe('http/1.1');
+    expect(await select('other', 'h2', 'http/1.1')).toBe(name === 'rpc' ? 'h2' : 'http/1.1');
+    await expect(select('other')).rejects.toThrow('no application protocol');
+  });
+
   test('presents new credentials to new connections, keeps open ones, and resumes no old session', async () => {
     const { secure, state, connections } = await start(name);
     const old = secure();

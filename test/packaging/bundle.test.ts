@@ -1,5 +1,5 @@
 // The root package `norikv` bundles all published packages, so it must list their exports and dependencies.
-import { mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdtempSync, readFileSync, realpathSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -63,6 +63,31 @@ test('it depends on what the packages need of others, in the same versions', () 
   expect(manifest.dependencies).toEqual(Object.fromEntries(needed));
   for (const [name, version] of needed) expect(manifest.dependencies?.[name], name).toBe(version);
 });
+
+test.each(['.', ...published.map(({ folder }) => `packages/${folder}`)])(
+  '%s needs no package that only a peer dependency installs',
+  (folder) => {
+    // Yarn and `npm install --legacy-peer-deps` install no peers, so a package above must provide each.
+    const missing = new Set<string>();
+    const seen = new Set<string>();
+    const visit = (dir: string, provided: readonly string[]): void => {
+      const own = JSON.parse(readFileSync(join(dir, 'package.json'), 'utf8'));
+      const { dependencies = {}, peerDependencies = {}, peerDependenciesMeta = {} } = own;
+      for (const name of Object.keys(peerDependencies)) {
+        if (!provided.includes(name) && !peerDependenciesMeta[name]?.optional) missing.add(`${name}, for ${own.name}`);
+      }
+      if (seen.has(dir)) return;
+      seen.add(dir);
+      const places = createRequire(join(dir, 'package.json')).resolve.paths('any');
+      for (const name of Object.keys(dependencies)) {
+        const place = places.find((each) => existsSync(join(each, name)));
+        visit(realpathSync(join(place, name)), [...provided, ...Object.keys(dependencies)]);
+      }
+    };
+    visit(join(root, folder), []);
+    expect([...missing]).toEqual([]);
+  },
+);
 
 test('the notices name each package that is built in', () => {
   const words = readText('scripts/build/THIRD-PARTY-NOTICES.txt').split(/\s/);

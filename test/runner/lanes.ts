@@ -83,6 +83,7 @@ const PER_CORE: readonly string[] = [
   'test/examples/examples.',
   'test/docs/keyv-page.',
   'test/packaging/surroundings.',
+  'test/packaging/dependents.',
   'test/docs/frameworks-page.',
   'test/packaging/traced.',
   'test/docs/commands.',

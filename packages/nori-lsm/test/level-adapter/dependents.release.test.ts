@@ -1,4 +1,5 @@
-// Runs third-party abstract-level packages on NoriLevel. level-read-stream is in abstract-level.release.test.ts.
+// Runs third-party abstract-level packages on NoriLevel. level-read-stream is in abstract-level.release.test.ts, and
+// the packages that are installed from the registry in test/packaging/dependents.release.test.ts.
 import { mkdtemp, rm } from 'node:fs/promises';
 import { register } from 'node:module';
 import { tmpdir } from 'node:os';

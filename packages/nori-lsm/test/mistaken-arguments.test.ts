@@ -71,15 +71,12 @@ test('Lsm applies both of two bounds on one side, and NoriLevel the inclusive on
   expect((await level.keys().all()).join('')).toBe('abde');
 });
 
-test('apply refuses a duration or Unix seconds as an expiry, unless the caller keeps the time', async () => {
+test('a TTL of any length is a duration, and apply takes any expiry', async () => {
   const fs = new MemoryFileSystem();
   const options = { fs, executor: inlineExecutor(fs), wal: false };
-  const putWith = (expiry) => new WriteBatch().put(Buffer.from('k'), Buffer.from('v'), expiry);
   await using db = await Lsm.open({ ...options, dir: '/a' });
-  db.apply(putWith(Date.now() + 60_000));
-  for (const expiry of [60_000, 1_800_000_000]) expect(() => db.apply(putWith(expiry))).toThrow('no Unix time');
+  await db.put('k', 'v', { ttlMs: Date.UTC(2027, 0, 5) });
   expect(await db.getString('k')).toBe('v');
-  await using own = await Lsm.open({ ...options, dir: '/b', expiry: { readNowMs: () => 0, durableNowMs: () => 0 } });
-  own.apply(putWith(60_000));
-  expect(await own.getString('k')).toBe('v');
+  db.apply(new WriteBatch().put(Buffer.from('k'), Buffer.from('v'), 60_000));
+  expect(await db.getString('k')).toBeUndefined();
 });

@@ -6,6 +6,7 @@ import {
   loadKeyHasher,
   type TxnFields,
   type TxnResultFields,
+  writeNeedsTxn,
 } from 'norikv-protocol';
 import { ClusterWatch } from './cluster-watch.js';
 import { BaseClient } from './common/base-client.js';
@@ -255,7 +256,7 @@ export class NoriClient extends BaseClient implements AsyncDisposable {
     if (this.#dispatcher.isFull) return this.#dispatcher.rejectOverload();
     try {
       const row = makeRow();
-      if (row.keepTtl) return this.#transactions.write([row], options, traceparent).then(([result]) => result);
+      if (writeNeedsTxn(row)) return this.#transactions.write([row], options, traceparent).then(([result]) => result);
       return this.#submit(new Operation(row), this.#shardOf(row.key), options, traceparent);
     } catch (error) {
       return Promise.reject(asNoriError(error));

@@ -1,4 +1,5 @@
-// An atomic batch of a frame has one shard and no `keepTtl`. Any other runs as a transaction, with the same results.
+// An atomic batch of a frame has one shard, and neither `keepTtl` nor `expiresAtMs`. Any other runs as a transaction,
+// with the same results.
 import { hashTagOf } from './key-hash.js';
 import { LIMITS } from './limits.js';
 import type { TxnCheckFields, TxnFields, TxnWriteFields } from './txn-request.js';
@@ -29,12 +30,17 @@ export const KEEP_TTL_OF_ABSENT_KEY =
 
 const idOf = (key: Uint8Array): string => Reflect.apply(String.fromCharCode, undefined, key);
 
+type Expiry = Pick<Extract<TxnWriteFields, { kind: 'put' }>, 'keepTtl' | 'expiresAtMs'>;
+
+/** Whether a write must run as a transaction, because a frame has no column for its expiry. */
+export const writeNeedsTxn = ({ keepTtl, expiresAtMs }: Expiry): boolean => keepTtl || expiresAtMs !== undefined;
+
 /** Whether an atomic batch must run as a transaction. */
-export const batchNeedsTxn = (writes: readonly { readonly key: Uint8Array; readonly keepTtl?: boolean }[]): boolean => {
+export const batchNeedsTxn = (writes: readonly ({ readonly key: Uint8Array } & Expiry)[]): boolean => {
   const first = writes[0] && hashTagOf(writes[0].key);
-  return writes.some(({ key, keepTtl }) => {
-    const tag = hashTagOf(key);
-    return keepTtl || tag.length !== first!.length || tag.some((byte, at) => byte !== first![at]);
+  return writes.some((write) => {
+    const tag = hashTagOf(write.key);
+    return writeNeedsTxn(write) || tag.length !== first!.length || tag.some((byte, at) => byte !== first![at]);
   });
 };
 
@@ -53,7 +59,7 @@ export const batchTxn = (batch: readonly BatchWrite[]): BatchTxn => {
   // Only a read shows whether a delete that a put replaces would have found its key.
   const replaced = batch.filter(({ kind, key }) => kind === 'delete' && last.get(idOf(key))!.kind === 'put');
   const count = checks.length + replaced.length + last.size;
-  const limit = `the limit with several hash tags or keepTtl is ${LIMITS.txnOperationsMax}. Split it, or set atomic to false`;
+  const limit = `the limit with several hash tags, keepTtl or expiresAtMs is ${LIMITS.txnOperationsMax}. Split it, or set atomic to false`;
   return {
     txn: { checks, reads: replaced.map(({ key }) => key), writes: [...last.values()] },
     problem: count > LIMITS.txnOperationsMax ? `The batch has ${count} writes and conditions; ${limit}` : undefined,

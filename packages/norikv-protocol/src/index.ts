@@ -1,6 +1,13 @@
 // norikv-protocol: the messages, framing, key hash, error codes and limits shared by NoriKV clients and servers.
 
-export { type BatchTxn, type BatchWrite, batchNeedsTxn, batchTxn, KEEP_TTL_OF_ABSENT_KEY } from './batch-txn.js';
+export {
+  type BatchTxn,
+  type BatchWrite,
+  batchNeedsTxn,
+  batchTxn,
+  KEEP_TTL_OF_ABSENT_KEY,
+  writeNeedsTxn,
+} from './batch-txn.js';
 export { CLUSTER_ID_ANY, CLUSTER_ID_HEADER, isSuccessorClusterId, successorClusterId } from './cluster-id.js';
 export {
   ERROR_TABLE,

@@ -40,6 +40,8 @@ export const LIMITS = Object.freeze({
   watchProgressMsMin: 200,
   watchProgressMsDefault: 5000,
   watchProgressMsMax: 60_000,
+  /** The latest absolute expiry of a put: the end of the year 9999, in Unix milliseconds. */
+  expiresAtMsMax: 253_402_300_799_999,
   clientIdBytes: 16,
   clusterIdBytes: 16,
   /** Write outcomes per client that each Raft group keeps in its deduplication table. */

@@ -18,6 +18,8 @@ export type TxnWriteFields =
       readonly ttlMs: number;
       /** Keeps the key's expiry. `ttlMs` must be 0. */
       readonly keepTtl?: boolean;
+      /** The expiry as a Unix time, from 1 on. `ttlMs` must be 0, and `keepTtl` must not be set. */
+      readonly expiresAtMs?: number | undefined;
     }
   | { readonly kind: 'delete'; readonly key: Uint8Array }
   | {
@@ -72,11 +74,17 @@ interface ViewFields {
 
 /** In the order of their numbers, which start at 1. */
 const CHECK_KINDS = ['version', 'absent', 'present'] as const;
-const WRITE_KINDS = ['put', 'delete', 'increment', 'touch', 'put'] as const;
+const WRITE_KINDS = ['put', 'delete', 'increment', 'touch', 'put', 'put'] as const;
 const VIEW_KINDS = ['snapshot', 'transaction'] as const;
 const CONSISTENCIES = ['lease', 'linearizable'] as const;
 const PUT_KEEP_TTL = 5;
+const PUT_EXPIRES_AT = 6;
 const NO_BYTES = /* @__PURE__ */ new Uint8Array(0);
+
+const kindNumberOf = (write: TxnWriteFields): number => {
+  if (write.kind === 'put' && write.keepTtl) return PUT_KEEP_TTL;
+  return write.kind === 'put' && write.expiresAtMs !== undefined ? PUT_EXPIRES_AT : WRITE_KINDS.indexOf(write.kind) + 1;
+};
 
 const writeTxn = (txn: TxnFields, to: FieldWriter): void => {
   const { checks, reads, writes, lock, view, unchanged, openView, closeView, scanPrefix, implicit } = txn;
@@ -90,7 +98,7 @@ const writeTxn = (txn: TxnFields, to: FieldWriter): void => {
   for (const key of reads) to.element(2, key);
   for (const write of writes) {
     const nested = to.enter(3);
-    to.integer(1, write.kind === 'put' && write.keepTtl ? PUT_KEEP_TTL : WRITE_KINDS.indexOf(write.kind) + 1);
+    to.integer(1, kindNumberOf(write));
     to.bytes(2, write.key);
     if (write.kind === 'put') to.bytes(3, write.value);
     if (write.kind !== 'delete') to.integer(4, write.ttlMs);
@@ -99,6 +107,7 @@ const writeTxn = (txn: TxnFields, to: FieldWriter): void => {
       if (write.min !== undefined) to.sint64(6, write.min);
       if (write.max !== undefined) to.sint64(7, write.max);
     }
+    if (write.kind === 'put' && write.expiresAtMs !== undefined) to.integer(8, write.expiresAtMs);
     to.leave(nested);
   }
   if (lock !== undefined) writeLock(lock, to);
@@ -239,6 +248,7 @@ class TxnRequestDecoder extends FieldReader {
     let key: Uint8Array = NO_BYTES;
     let value: Uint8Array = NO_BYTES;
     let ttlMs = 0;
+    let expiresAtMs = 0;
     let by = 0n;
     let min: bigint | undefined;
     let max: bigint | undefined;
@@ -251,6 +261,7 @@ class TxnRequestDecoder extends FieldReader {
       else if (tag >>> 3 === 5) by = this.sint64(tag & 7);
       else if (tag >>> 3 === 6) min = this.sint64(tag & 7);
       else if (tag >>> 3 === 7) max = this.sint64(tag & 7);
+      else if (tag >>> 3 === 8) expiresAtMs = this.integer(tag & 7, 'expires_at_ms');
       else this.skip(tag & 7);
     }
     this.leave(outerEnd);
@@ -258,9 +269,12 @@ class TxnRequestDecoder extends FieldReader {
       WRITE_KINDS[number - 1] ??
       invalid(
         `writes[${position}].kind is ${number}: allowed are 1 (put), 2 (delete), 3 (increment), 4 (touch), ` +
-          '5 (put that keeps the TTL)',
+          '5 (put that keeps the TTL), 6 (put with an absolute expiry)',
       );
     if (kind !== 'put' && value.length > 0) invalid(`writes[${position}].value is not allowed for the kind ${kind}`);
+    if ((number === PUT_EXPIRES_AT) !== expiresAtMs > 0) {
+      invalid(`writes[${position}].expires_at_ms is required for the kind 6, and not allowed for any other`);
+    }
     if (kind === 'increment') return { kind, key, by, min, max, ttlMs };
     if (by !== 0n || min !== undefined || max !== undefined) {
       invalid(`writes[${position}]: by, min and max are not allowed for the kind ${kind}`);
@@ -268,6 +282,10 @@ class TxnRequestDecoder extends FieldReader {
     if (number === PUT_KEEP_TTL) {
       if (ttlMs !== 0) invalid(`writes[${position}].ttl_ms is not allowed for a put that keeps the TTL`);
       return { kind: 'put', key, value, ttlMs, keepTtl: true };
+    }
+    if (number === PUT_EXPIRES_AT) {
+      if (ttlMs !== 0) invalid(`writes[${position}].ttl_ms is not allowed for a put with an absolute expiry`);
+      return { kind: 'put', key, value, ttlMs, expiresAtMs };
     }
     if (kind === 'put') return { kind, key, value, ttlMs };
     if (kind === 'touch') return { kind, key, ttlMs };

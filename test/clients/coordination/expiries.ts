@@ -1,4 +1,4 @@
-// Expiry events (docs/watch.md), and puts that keep the expiry (docs/transactions.md).
+// Expiry events (docs/watch.md), and puts that keep or give the expiry (docs/transactions.md).
 import { expect } from 'vitest';
 import { aboutKey, type CoordinationCase, HOUR_MS, inHours, put } from './case.js';
 
@@ -82,6 +82,59 @@ export const EXPIRIES: readonly CoordinationCase[] = [
       await db.put('permanent', '');
       const { writes } = await db.txn({ writes: ['kept', 'permanent'].map((key) => ({ ...put(key), keepTtl: true })) });
       expect(writes.map((write) => write.expiresAtMs)).toEqual([expiresAtMs, undefined]);
+    },
+  },
+  {
+    name: 'expiresAtMs is stored exactly by a put, an update and a transaction',
+    async run({ untagged: db }) {
+      const expiresAtMs = Date.UTC(2090, 0, 1, 0, 0, 0, 123);
+      const expiring = { op: 'put', key: 'put', value: '1', expiresAtMs };
+      const { version } = await db.call({ ...expiring, ifAbsent: true });
+      await db.fails({ ...expiring, ifAbsent: true }, 'ALREADY_EXISTS');
+      await db.call({ ...expiring, ifVersion: version });
+      await db.fails({ ...expiring, ifVersion: version }, 'VERSION_MISMATCH');
+      await db.fails({ ...expiring, ttlMs: HOUR_MS }, 'INVALID_ARGUMENT');
+      await db.fails({ ...expiring, keepTtl: true }, 'INVALID_ARGUMENT');
+      await db.put('update', '1', HOUR_MS);
+      await db.call({ op: 'update', key: 'update', expiresAtMs });
+      const { writes } = await db.txn({ writes: ['a', 'b', 'c'].map((key) => ({ ...put(key), expiresAtMs })) });
+      expect(writes).toMatchObject([{ expiresAtMs }, { expiresAtMs }, { expiresAtMs }]);
+      const steps = [
+        ...['transact', 'kept', 'touched'].map((key) => ({ ...expiring, key })),
+        { op: 'put', key: 'kept', value: '2', keepTtl: true },
+        { op: 'touch', key: 'touched', ttlMs: HOUR_MS },
+      ];
+      await db.call({ op: 'transact', steps });
+      for (const key of ['put', 'update', 'a', 'b', 'c', 'transact', 'kept'])
+        expect(await db.get(key), key).toMatchObject({ expiresAtMs });
+      expect((await db.get('touched'))!.expiresAtMs).toEqual(inHours(1));
+    },
+  },
+  {
+    name: 'expiresAtMs is stored exactly by a batch',
+    needs: 'batch',
+    async run({ db }) {
+      for (const atomic of [true, false]) {
+        const expiresAtMs = Date.UTC(2090, 0, 1) + Number(atomic);
+        const operations = ['a', 'b'].map((key) => ({ op: 'put', key, value: '', expiresAtMs }));
+        await db.call({ op: 'batch', atomic, operations });
+        expect([await db.get('a'), await db.get('b')]).toMatchObject([{ expiresAtMs }, { expiresAtMs }]);
+      }
+    },
+  },
+  {
+    name: 'a put whose expiresAtMs has passed removes the key, also for a watch',
+    async run({ db }) {
+      const watch = await db.started({ keys: ['old', 'absent', 'last'] });
+      await db.put('old', 'value');
+      const expiresAtMs = Date.UTC(2020, 0, 1);
+      await db.call({ op: 'put', key: 'old', value: 'new', expiresAtMs });
+      const { writes } = await db.txn({ writes: [{ ...put('absent'), expiresAtMs }] });
+      expect(writes).toMatchObject([{ expiresAtMs }]);
+      expect([await db.get('old'), await db.get('absent')]).toEqual([undefined, undefined]);
+      await db.put('last', '');
+      const changes = await watch.through('last');
+      expect(changes.map(({ kind, key }) => `${kind} ${key}`)).toEqual(['put old', 'delete old', 'put last']);
     },
   },
   {

@@ -16,7 +16,6 @@ import type {
 } from '../base/maintenance-types.js';
 import type { Durability, KeyspaceSettings } from '../base/options.js';
 import { FragmentedRangeTombstones } from '../base/range-tombstones.js';
-import { refuseDurations, refuseTimestamp } from '../base/ttl-check.js';
 import type { BatchOperation, ConditionalWriteOptions, WriteOptions } from '../base/write-types.js';
 import { freedBytesOf } from '../compaction/space-picker.js';
 import { absolutePath, checkDurability, type ResolvedOptions } from '../context/options.js';
@@ -208,7 +207,6 @@ export class Database {
         'The batch was not applied because tables are being ingested. Await whenWritable, then retry.',
       );
     }
-    if (this.options.expiresByClock) refuseDurations(batch.expiries, batch.count, this.clock);
     this.engine.apply(batch);
   }
 
@@ -565,7 +563,6 @@ export class Database {
     if (!(typeof ttlMs === 'number' && ttlMs > 0 && ttlMs <= Number.MAX_SAFE_INTEGER)) {
       throw invalid(`ttlMs must be a number above 0, not ${JSON.stringify(ttlMs)}`);
     }
-    refuseTimestamp(given);
     return Math.min(Math.ceil(this.clock.now() + ttlMs), Number.MAX_SAFE_INTEGER);
   }
 }

@@ -8,7 +8,6 @@ import { KEYSPACE_ID_MAX } from '../base/key-codec.js';
 import type { KeyspaceSettings } from '../base/options.js';
 import { describeValue } from '../base/quote.js';
 import type { TableSettings } from '../base/task.js';
-import { refuseTimestamp } from '../base/ttl-check.js';
 
 const NAME_BYTES_MAX = 255;
 
@@ -39,7 +38,6 @@ export const checkKeyspaceSettings = (settings: KeyspaceSettings): KeyspaceSetti
   checkInteger('blockBytes', blockBytes, 64, 16 * 1024 * 1024);
   checkInteger('bloomBitsPerKey', bloomBitsPerKey, 0, 64);
   checkInteger('ttlMs', ttlMs, 1, Number.MAX_SAFE_INTEGER);
-  refuseTimestamp(ttlMs);
   return {
     ...(compression === undefined ? {} : { compression }),
     ...(blockBytes === undefined ? {} : { blockBytes }),

@@ -253,7 +253,7 @@ export abstract class BaseClient {
   /**
    * Replaces a value with the result of `updater`, atomically, and resolves to the stored entry. `updater` receives
    * undefined for an absent key, and runs again if another write came first. If it throws, nothing is written. The key
-   * keeps its TTL, unless `ttlMs` is given. `updater` cannot call this client, except through {@link outside}.
+   * keeps its TTL, unless an option sets one. `updater` cannot call this client, except through {@link outside}.
    *
    * @throws NoriError `DEADLINE_EXCEEDED` if the update was not applied in time, `OUTCOME_UNKNOWN` as for {@link put}
    */

@@ -32,21 +32,28 @@ export const shape = (form: string, own: string, ignored = ''): CallShape => {
   };
 };
 
-export const PUT = shape('put(key, value, { ttlMs: 60_000 })', 'ttlMs keepTtl ifAbsent ifVersion timeoutMs signal');
+export const PUT = shape(
+  'put(key, value, { ttlMs: 60_000 })',
+  'ttlMs expiresAtMs keepTtl ifAbsent ifVersion timeoutMs signal',
+);
 export const GET = shape(
   "get(key, { consistency: 'stale' })",
   'consistency maxStalenessMs as timeoutMs signal',
-  'ttlMs keepTtl ifAbsent ifVersion',
+  'ttlMs expiresAtMs keepTtl ifAbsent ifVersion',
 );
 export const GET_MANY = shape(
   'getMany(keys, { snapshot: false })',
   'snapshot consistency maxStalenessMs as timeoutMs signal',
-  'ttlMs keepTtl ifAbsent ifVersion',
+  'ttlMs expiresAtMs keepTtl ifAbsent ifVersion',
 );
-export const DELETE = shape('delete(key, { ifVersion: version })', 'ifVersion timeoutMs signal', 'ttlMs keepTtl');
+export const DELETE = shape(
+  'delete(key, { ifVersion: version })',
+  'ifVersion timeoutMs signal',
+  'ttlMs expiresAtMs keepTtl',
+);
 export const UPDATE = shape(
   'update(key, (entry) => value, { ttlMs: 60_000 })',
-  'ttlMs keepTtl maxAttempts consistency timeoutMs signal',
+  'ttlMs expiresAtMs keepTtl maxAttempts consistency timeoutMs signal',
 );
 
 export type RangeShapes = Readonly<Record<'scan' | 'page' | 'count', CallShape>>;
@@ -74,7 +81,7 @@ export const TX_READS: ViewShapes = {
   ...readShapes('tx.', ''),
   get: shape("tx.get(key, { as: 'json' })", 'as withExpiry'),
 };
-export const TX_PUT = shape('tx.put(key, value, { ttlMs: 60_000 })', 'ttlMs keepTtl');
+export const TX_PUT = shape('tx.put(key, value, { ttlMs: 60_000 })', 'ttlMs expiresAtMs keepTtl');
 export const TX_DELETE = shape('tx.delete(key)', '');
 export const TX_INCREMENT = shape('tx.increment(key, { by: 1 })', 'by min max ttlMs');
 export const TX_TOUCH = shape('tx.touch(key, { ttlMs: 60_000 })', 'ttlMs');
@@ -89,7 +96,7 @@ export const BATCH = /* @__PURE__ */ shape(
 );
 export const BATCH_PUT = /* @__PURE__ */ shape(
   "batch([{ type: 'put', key, value, ttlMs: 60_000 }])",
-  'type key value ttlMs keepTtl ifAbsent ifVersion',
+  'type key value ttlMs expiresAtMs keepTtl ifAbsent ifVersion',
 );
 export const BATCH_DELETE = /* @__PURE__ */ shape(
   "batch([{ type: 'delete', key, ifVersion: version }])",
@@ -102,7 +109,7 @@ export const TXN_OPTIONS = shape(TXN.form, 'consistency timeoutMs signal');
 export const TXN_CHECK = shape('txn({ checks: [{ key, version }] })', 'key version absent present');
 export const TXN_PUT = shape(
   "txn({ checks: [{ key, version }], writes: [{ type: 'put', key, value }] })",
-  'type key value ttlMs keepTtl',
+  'type key value ttlMs expiresAtMs keepTtl',
 );
 export const TXN_DELETE = shape("txn({ checks: [{ key, version }], writes: [{ type: 'delete', key }] })", 'type key');
 export const TXN_INCREMENT = shape("txn({ writes: [{ type: 'increment', key, by }] })", 'type key by min max ttlMs');

@@ -1,7 +1,7 @@
 // Validates call options and converts them to their wire values.
 import { Consistency as ConsistencyNumber, LIMITS } from 'norikv-protocol';
 import { invalidArgument, NoriError, valueText } from './errors.js';
-import type { Consistency, FreshnessOptions, Version, VersionLike } from './types.js';
+import type { Consistency, FreshnessOptions, UpdateOptions, Version, VersionLike } from './types.js';
 
 /** The longest delay that `setTimeout` accepts. */
 export const TIMEOUT_MAX_MS = 2 ** 31 - 1;
@@ -108,6 +108,20 @@ export const toKeepTtl = (keepTtl: boolean | null | undefined, ttlMs: number | n
   if (typeof (keepTtl ?? false) !== 'boolean') throw invalidArgument('keepTtl must be true or false');
   if (keepTtl && ttlMs !== undefined) throw invalidArgument('keepTtl and ttlMs are mutually exclusive');
   return keepTtl === true;
+};
+
+/** Returns a put's absolute expiry, if it has one. The protocol takes 1 for any earlier time. */
+export const toExpiresAt = ({
+  expiresAtMs,
+  ttlMs,
+  keepTtl,
+}: Pick<UpdateOptions, 'expiresAtMs' | 'ttlMs' | 'keepTtl'>): number | undefined => {
+  if (expiresAtMs === undefined) return undefined;
+  if (keepTtl || ttlMs !== undefined) throw invalidArgument('expiresAtMs, ttlMs and keepTtl are mutually exclusive');
+  if (Number.isFinite(expiresAtMs) && expiresAtMs <= LIMITS.expiresAtMsMax) return Math.max(1, Math.ceil(expiresAtMs));
+  throw invalidArgument(
+    `expiresAtMs is ${valueText(expiresAtMs)}; expected a number of Unix milliseconds before the year 10000, as from date.getTime()`,
+  );
 };
 
 /** Returns the `clusterId` option in lower case and without surrounding white space. */

@@ -2,7 +2,7 @@
 // here, with an error that names the field, the limit and the value.
 import { LIMITS, OPERATION_KIND } from 'norikv-protocol';
 import type { OperationRow } from '../operation.js';
-import { toKeepTtl, toTtl, toVersion } from './checks.js';
+import { toExpiresAt, toKeepTtl, toTtl, toVersion } from './checks.js';
 import { invalidArgument, NoriError } from './errors.js';
 import type { Bytes, VersionLike } from './types.js';
 import { invalidKey } from './values.js';
@@ -20,14 +20,16 @@ export interface Memory {
 /** Conditions and expiry of a put. */
 export interface PutConditions {
   readonly ttlMs?: number | undefined;
+  readonly expiresAtMs?: number | undefined;
   readonly keepTtl?: boolean | undefined;
   readonly ifAbsent?: boolean | undefined;
   readonly ifVersion?: VersionLike | undefined;
 }
 
-/** A put or delete. One with `keepTtl` must be sent as a transaction. */
+/** A put or delete. One with `keepTtl` or `expiresAtMs` must be sent as a transaction. */
 export interface WriteRow extends OperationRow {
   readonly keepTtl?: true;
+  readonly expiresAtMs?: number;
 }
 
 /** Also accepts arrays from another realm, as in jest. */
@@ -106,7 +108,8 @@ export const rowBuilders = (memory: Memory) => {
     ifVersion: undefined,
   });
 
-  const putRow = (key: Bytes, value: Bytes, { ttlMs, keepTtl, ifAbsent, ifVersion }: PutConditions): WriteRow => {
+  const putRow = (key: Bytes, value: Bytes, conditions: PutConditions): WriteRow => {
+    const { ttlMs, keepTtl, ifAbsent, ifVersion } = conditions;
     if (ifAbsent !== undefined && typeof ifAbsent !== 'boolean')
       throw invalidArgument('ifAbsent must be true or false');
     if (ifAbsent && ifVersion !== undefined) throw invalidArgument('ifAbsent and ifVersion are mutually exclusive');
@@ -119,7 +122,9 @@ export const rowBuilders = (memory: Memory) => {
       ifAbsent: ifAbsent ?? false,
       ifVersion: toVersion(ifVersion),
     };
-    return toKeepTtl(keepTtl, ttlMs) ? { ...row, keepTtl: true } : row;
+    const expiresAtMs = toExpiresAt(conditions);
+    if (toKeepTtl(keepTtl, ttlMs)) return { ...row, keepTtl: true };
+    return expiresAtMs === undefined ? row : { ...row, expiresAtMs };
   };
 
   const deleteRow = (key: Bytes, ifVersion: VersionLike | undefined): OperationRow => ({

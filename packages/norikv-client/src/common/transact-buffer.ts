@@ -33,7 +33,7 @@ const merge = (first: TxnWriteFields, second: TxnWriteFields): TxnWriteFields | 
   if (second.kind === 'increment') return first.kind === 'increment' ? sum(first, second) : undefined;
   if (first.kind === 'increment' && boundsOf(first).some((bound) => bound !== undefined)) return undefined;
   if (second.kind === 'touch') {
-    if (first.kind === 'put') return { ...first, ttlMs: second.ttlMs, keepTtl: false };
+    if (first.kind === 'put') return { ...first, ttlMs: second.ttlMs, keepTtl: false, expiresAtMs: undefined };
     return first.kind === 'touch' ? second : undefined;
   }
   if (second.kind === 'delete' || !second.keepTtl) return second;

@@ -10,7 +10,7 @@ export type CoveredPage = ScanPage & { readonly covered: KeyRangeFields };
 /** The entry of a key after its write, or undefined if the key is then absent. */
 const entryAfter = (write: TxnWriteFields, stored: ScanEntry | undefined, nowMs: number): ScanEntry | undefined => {
   if (write.kind === 'delete') return undefined;
-  const expiresAtMs = write.ttlMs && nowMs + write.ttlMs;
+  const expiresAtMs = (write.kind === 'put' && write.expiresAtMs) || (write.ttlMs && nowMs + write.ttlMs);
   if (write.kind === 'touch') return stored && { ...stored, expiresAtMs };
   const isPut = write.kind === 'put';
   return {

@@ -1,7 +1,7 @@
 // Validates a transaction and converts it to the fields of a `TxnRequest`.
 import { LIMITS, type TxnCheckFields, type TxnFields, type TxnWriteFields } from 'norikv-protocol';
 import { checkCall, TXN, TXN_CHECK, TXN_DELETE, TXN_INCREMENT, TXN_PUT, TXN_TOUCH } from './call-options.js';
-import { checkArray, toKeepTtl, toTtl, toVersion } from './checks.js';
+import { checkArray, toExpiresAt, toKeepTtl, toTtl, toVersion } from './checks.js';
 import { invalidArgument, valueText } from './errors.js';
 import type { RowBuilders } from './rows.js';
 import type { Increment, Txn, TxnCheck, TxnWrite } from './txn-types.js';
@@ -69,6 +69,7 @@ export const txnConverter = ({ toKey, toValue }: RowBuilders): ((txn: Txn) => Tx
           value: toValue(valueOfPut(write), key),
           ttlMs: toTtl(ttlMs),
           keepTtl: toKeepTtl(keepTtl, ttlMs),
+          expiresAtMs: toExpiresAt(write),
         };
       }
       case 'delete':

@@ -25,6 +25,8 @@ export type TxnWrite =
       readonly key: Bytes;
       /** The time to live in milliseconds. Default: no expiry. */
       readonly ttlMs?: number | undefined;
+      /** When the key expires, in Unix milliseconds, instead of a `ttlMs`. A time that has passed removes the key. */
+      readonly expiresAtMs?: number | undefined;
       /** Keep the key's expiry, instead of a `ttlMs`. The write fails if the key does not exist. */
       readonly keepTtl?: boolean | undefined;
     })

@@ -72,6 +72,8 @@ export interface CurrentReadOptions extends OperationOptions {
 export interface PutOptions extends OperationOptions {
   /** The time to live in milliseconds, rounded up. Default: no expiry. */
   readonly ttlMs?: number | undefined;
+  /** When the key expires, in Unix milliseconds, instead of a `ttlMs`. A time that has passed removes the key. */
+  readonly expiresAtMs?: number | undefined;
   /** Keep the key's expiry, instead of a `ttlMs`. The write fails if the key does not exist. */
   readonly keepTtl?: boolean | undefined;
   /** Write only if the key does not exist; otherwise `ALREADY_EXISTS`. */
@@ -105,7 +107,9 @@ export interface DeleteOptions extends OperationOptions {
 export interface UpdateOptions extends CurrentReadOptions {
   /** The time to live of the new value in milliseconds, or null for no expiry. Default: the key keeps its expiry. */
   readonly ttlMs?: number | null | undefined;
-  /** True by default, unless `ttlMs` is given. False removes the expiry. */
+  /** When the new value expires, in Unix milliseconds, instead of a `ttlMs`. */
+  readonly expiresAtMs?: number | undefined;
+  /** True by default, unless `ttlMs` or `expiresAtMs` is given. False removes the expiry. */
   readonly keepTtl?: boolean | undefined;
   /** How often the function may run before the call fails with `CONFLICT`. Default: unlimited. */
   readonly maxAttempts?: number | undefined;
@@ -150,6 +154,8 @@ export type BatchOperation =
       readonly key: Bytes;
       /** The time to live in milliseconds. Default: no expiry. */
       readonly ttlMs?: number | undefined;
+      /** When the key expires, in Unix milliseconds, instead of a `ttlMs`. A time that has passed removes the key. */
+      readonly expiresAtMs?: number | undefined;
       /** Keep the key's expiry, instead of a `ttlMs`. The write fails if the key does not exist. */
       readonly keepTtl?: boolean | undefined;
       /** Write only if the key does not exist; otherwise `ALREADY_EXISTS`. */

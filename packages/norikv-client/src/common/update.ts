@@ -1,6 +1,6 @@
 // The read-modify-write loop behind `update` and `updateJson`.
 import { AbortRegistry } from './abort-registry.js';
-import { checkSignal, checkTimeout, toKeepTtl, toMaxAttempts, toTtl, toTxnConsistency } from './checks.js';
+import { checkSignal, checkTimeout, toExpiresAt, toKeepTtl, toMaxAttempts, toTtl, toTxnConsistency } from './checks.js';
 import type { ClientScope } from './client-scope.js';
 import { invalidArgument, NoriError } from './errors.js';
 import { backoffMs } from './retry.js';
@@ -48,12 +48,13 @@ export const runUpdate = async (
   host: UpdateHost,
   givenKey: Bytes,
   updater: Updater,
-  { ttlMs, keepTtl, maxAttempts, consistency, timeoutMs = defaultTimeoutMs, signal }: UpdateOptions,
+  { ttlMs, expiresAtMs, keepTtl, maxAttempts, consistency, timeoutMs = defaultTimeoutMs, signal }: UpdateOptions,
 ): Promise<GetResult | undefined> => {
   const { key } = unpooledRows.getRow(givenKey);
   if (typeof updater !== 'function') throw invalidArgument('update takes a function: update(key, (entry) => value)');
   toTtl(ttlMs ?? undefined);
-  const keepsTtl = toKeepTtl(keepTtl ?? ttlMs === undefined, ttlMs);
+  toExpiresAt({ expiresAtMs, ttlMs, keepTtl });
+  const keepsTtl = toKeepTtl(keepTtl ?? (ttlMs === undefined && expiresAtMs === undefined), ttlMs);
   toTxnConsistency(consistency);
   checkSignal(signal);
   const deadlineMs = clock.now() + checkTimeout(timeoutMs);
@@ -107,7 +108,7 @@ export const runUpdate = async (
         return undefined;
       }
       // A touch keeps the version, so even a key that was read without an expiry may have one by now.
-      const expiry = { ttlMs: ttlMs ?? undefined, keepTtl: keepsTtl && entry !== undefined };
+      const expiry = { ttlMs: ttlMs ?? undefined, expiresAtMs, keepTtl: keepsTtl && entry !== undefined };
       const { version } = await host.put(key, value, { ...condition, ...expiry, timeoutMs: timeLeft(), signal });
       return { value: value as ResultBytes, version };
     } catch (error) {

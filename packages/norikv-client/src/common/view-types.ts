@@ -115,7 +115,7 @@ export interface Snapshot extends Reads<Version, OperationOptions>, AsyncDisposa
 }
 
 /** @inline */
-type Expiry = Pick<PutOptions, 'ttlMs' | 'keepTtl'>;
+type Expiry = Pick<PutOptions, 'ttlMs' | 'expiresAtMs' | 'keepTtl'>;
 /** @inline */
 type NewExpiry = Pick<TouchOptions, 'ttlMs'>;
 

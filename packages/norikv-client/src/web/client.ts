@@ -1,5 +1,5 @@
 // The public API of the web client. Requests go to any node, which forwards their operations to the leaders.
-import { decodeTxnResponse, type TxnResultFields } from 'norikv-protocol';
+import { decodeTxnResponse, type TxnResultFields, writeNeedsTxn } from 'norikv-protocol';
 import { AbortRegistry } from '../common/abort-registry.js';
 import { activeTraceparent } from '../common/active-span.js';
 import { BaseClient } from '../common/base-client.js';
@@ -162,7 +162,7 @@ export class NoriClient extends BaseClient {
 
   async #put(key: Bytes, value: Bytes, options: PutOptions, traceparent: string): Promise<PutResult> {
     const row = putRow(key, value, options);
-    if (row.keepTtl) return (await this.#transactions.write([row], options, traceparent))[0]!;
+    if (writeNeedsTxn(row)) return (await this.#transactions.write([row], options, traceparent))[0]!;
     const request = (identity: Identity) => putRequest(row, identity);
     const decode = (response: Uint8Array) => responses.put(response);
     const rpc = { method: 'Put', key: row.key, value: row.value, request, decode } as const;

@@ -184,7 +184,7 @@ test.each(['ttlMs', 'limit'])('the refusal of %s offers no option of another mea
 
 test('a refusal escapes the name, and lists the options', () => {
   expect(() => checkCall({ '\n\x1b\x9b': 1 }, PUT)).toThrow(
-    'put has no option "\\n\\u001b\\u009b". It takes ttlMs, keepTtl, ifAbsent, ifVersion, timeoutMs, signal.',
+    'put has no option "\\n\\u001b\\u009b". It takes ttlMs, expiresAtMs, keepTtl, ifAbsent, ifVersion, timeoutMs, signal.',
   );
 });
 

@@ -6,12 +6,14 @@ import { LIMITS } from 'norikv-protocol';
 import { formatVersion } from '../adapters/http/version-text.js';
 import { readBounded } from '../adapters/process/bounded-input.js';
 import { parseDurationMs, parseVersion, takeText } from './arguments.js';
+import { parseZonedTime } from './backup/time.js';
 import { CommandFailure, EXIT, usageFailure } from './failure.js';
 import { keyCell, writeResult } from './output.js';
 import { sessionOptions, withClient } from './session.js';
 
 interface PutFlags {
   readonly ttl?: string;
+  readonly expiresAt?: string;
   readonly keepTtl?: boolean;
   readonly ifAbsent?: boolean;
   readonly ifVersion?: string;
@@ -23,6 +25,7 @@ export const putCommand = (): Command =>
     .argument('<key>', 'key, 1 to 1024 bytes', takeText('key'))
     .argument('<value>', 'value, or - to read it from stdin', takeText('value'))
     .option('--ttl <TIME>', 'expire the key after 500ms, 30s, 5m, 2h, 1d, ...')
+    .option('--expires-at <TIME>', 'expire the key at a time with a zone, such as 2030-03-01T14:30:00Z')
     .option('--keep-ttl', 'keep the expiry; the key must exist')
     .option('--if-absent', 'write only if the key does not exist')
     .option('--if-version <TERM.INDEX>', 'write only if the key has this version')
@@ -32,7 +35,10 @@ export const putCommand = (): Command =>
         throw usageFailure('--if-absent and --if-version are mutually exclusive');
       }
       if (flags.keepTtl && flags.ttl !== undefined) throw usageFailure('--keep-ttl and --ttl are mutually exclusive');
+      if (flags.expiresAt !== undefined && (flags.keepTtl || flags.ttl !== undefined))
+        throw usageFailure('--expires-at, --ttl and --keep-ttl are mutually exclusive');
       const conditions = {
+        expiresAtMs: flags.expiresAt === undefined ? undefined : parseZonedTime('--expires-at', flags.expiresAt),
         keepTtl: flags.keepTtl,
         ...(flags.ttl === undefined ? {} : { ttlMs: parseDurationMs('--ttl', flags.ttl) }),
         ...(flags.ifAbsent ? { ifAbsent: true } : {}),

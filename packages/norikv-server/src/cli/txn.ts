@@ -27,7 +27,8 @@ Example:
     "writes": [{"type": "put", "key": "{a}:lock", "value": "me", "ttlMs": 5000}]}'
 
 A check has "version", "absent" or "present". The type of a write is put, delete, increment or touch.
-A put with "keepTtl": true keeps the expiry of its key, which must exist.`;
+A put with "keepTtl": true keeps the expiry of its key, which must exist.
+A put with "expiresAtMs" expires at that Unix time, in milliseconds.`;
 
 export const txnCommand = (): Command =>
   new Command('txn')
@@ -121,7 +122,14 @@ const toClientWrite = (write: TxnWrite): ClientWrite => {
   const { key } = write;
   switch (write.kind) {
     case 'put':
-      return { type: 'put', key, value: write.value, ttlMs: write.ttlMs || undefined, keepTtl: write.keepTtl };
+      return {
+        type: 'put',
+        key,
+        value: write.value,
+        ttlMs: write.ttlMs || undefined,
+        keepTtl: write.keepTtl,
+        expiresAtMs: write.expiresAtMs,
+      };
     case 'delete':
       return { type: 'delete', key };
     case 'increment': {

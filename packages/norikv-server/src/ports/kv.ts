@@ -226,6 +226,10 @@ export interface KvNode extends KvOperations {
   watch(query: WatchQuery): ChangeFeed;
   status(): NodeStatus;
   cluster(): ClusterSnapshot;
+  /** The cluster time, or 0 while it is unconfirmed. */
+  timeMs(): number;
+  /** The cluster's feature level, or 0 until the node has joined. */
+  featureLevel(): number;
   /** Set while the node has found no cluster, or its cluster is replaced. A change counts as one of the map. */
   readonly refusal?: NodeError | undefined;
   /** Calls `listener` after each change of the cluster map. Returns the function that unsubscribes. */

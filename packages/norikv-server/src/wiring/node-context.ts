@@ -128,7 +128,14 @@ export const createContext = (host: NodeHost, config: NodeConfig, dependencies: 
   const shardOf = (key: Uint8Array): number | undefined => parts.router?.shardOf(key);
   const slow = new SlowOperations({ slowMs: config.slowOperationMs ?? 0, clock, meter, logger, shardOf });
   const init = new InitRequests(clock);
-  const service = new KvService({ clock, init, status: () => health.status(), cluster: () => health.clusterMap() });
+  const service = new KvService({
+    clock,
+    init,
+    status: () => health.status(),
+    cluster: () => health.clusterMap(),
+    timeMs: () => (time.isConfirmed() ? time.now() : 0),
+    featureLevel: () => parts.cluster?.meta.state.level ?? 0,
+  });
   const workers: NodeContext['workers'] = () => host.link?.workers();
   const memory = host.memory && shareOfWorker(host.memory(), config.workers);
   const sizeBytes = memory ? sizeForLimits(memory, config.memoryBudgetBytes) : Number.POSITIVE_INFINITY;

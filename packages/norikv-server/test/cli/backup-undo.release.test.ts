@@ -222,6 +222,17 @@ test('no deleted key is restored while a node may be of 0.7.0 (rule 26)', async 
   expect(await run(`${undo} t:1`)).toContain('OK 1 restored');
 });
 
+test('below feature level 16, neither undo nor import begins to restore an expiry', async () => {
+  const { cwd, env, run } = await start();
+  env.NORIKV_ENDPOINTS = await startOn(join(cwd, 'held'), { 'hold-feature-level': '15' });
+  for (const line of ['put t:0 old --ttl 1h', 'export rows.json', 'backup b', 'put t:0 bad', 'backup b'])
+    await run(line);
+  expect(await run('undo --yes --from b --since b1 --until b2 --all', 1)).toMatch(
+    /feature level 16.*Nothing was changed/,
+  );
+  expect(await run('import rows.json', 1)).toMatch(/feature level 16.*Nothing was written/);
+});
+
 test('a repeat finishes an encrypted plan after a gap, and no value stays in the destination (rule 26)', async () => {
   const { cwd, run, undo, values } = await interrupt({ NORIKV_BACKUP_ENCRYPTION_KEY_FILE: 'key' });
   await run('backup b --full');

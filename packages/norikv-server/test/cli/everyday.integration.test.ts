@@ -44,6 +44,14 @@ test('an import reports every bad row, with its key', () => {
   );
 });
 
+test('an import shows only the first 20 bad rows, and counts all', () => {
+  const lines = norikv(['import', '-', '--dry-run'], '{"key":"a"}\n'.repeat(5000)).stderr.trim().split('\n');
+  expect(lines.slice(19)).toEqual([
+    expect.stringContaining('line 20:'),
+    expect.stringContaining('5000 rows are invalid'),
+  ]);
+});
+
 test('routes and commands read every form of a version', () => {
   for (const text of VERSIONS.valid) expect(parseVersion(text), text).toEqual({ term: 3, index: 14 });
   for (const text of VERSIONS.invalid) expect(parseVersion(text), text).toBeUndefined();

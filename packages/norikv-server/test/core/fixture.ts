@@ -174,7 +174,14 @@ const serviceOf = async (store: Store, clock: StoreEnvironment['clock'], groupCo
     throw new Error('not part of this fixture');
   };
   const router = new Router(await loadKeyHasher(), evenRanges(SHARD_COUNT, groupCount));
-  const service = new KvService({ clock, init: new InitRequests(clock), status: unused, cluster: unused });
+  const service = new KvService({
+    clock,
+    init: new InitRequests(clock),
+    status: unused,
+    cluster: unused,
+    timeMs: unused,
+    featureLevel: () => FEATURE_LEVEL,
+  });
   const forwarder = new RequestForwarder(service, clock, noopMeter);
   const alone = { peers: ALONE, leaders: locatorOf(ALONE, store.log, clock), remote: unused };
   const txns = new CrossGroupTxns({ store, clock, meter: noopMeter, featureLevel: () => FEATURE_LEVEL, ...alone });

@@ -11,6 +11,7 @@ import {
 import type { GroupId } from '../../src/domain/cluster/groups.js';
 import { ONLY_GROUP } from '../../src/domain/cluster/split-state.js';
 import type { Command } from '../../src/domain/kv/command.js';
+import type { TxnWrite } from '../../src/domain/kv/txn.js';
 import type { DecideStep } from '../../src/domain/txn/step.js';
 import { nameOf, type TxnStep } from '../../src/domain/txn/step.js';
 import type { TxnTable } from '../../src/domain/txn/txn-table.js';
@@ -80,22 +81,31 @@ export const recordAppliesOf = ({ prototype }: typeof GroupStateMachine): void =
     };
     const results = apply.call(this, entry, entryTimeMs, format, commands, tap(storage, entry, staged), sink, ...rest);
     const { group, index } = entry;
-    const observed = { index, format, timeMs: this.timeMs, staged, reported, ...keysOf(commands) };
+    const observed = { index, format, timeMs: this.timeMs, staged, reported, ...keysOf(commands, this.timeMs) };
     const log = recording.inTerm(entry.term);
     log.addRequests(entry, commands, results, this.txns);
-    log.add(group, { ...observed, ...stepsOf(entry, commands, results, this.txns) });
+    log.add(group, { ...observed, ...stepsOf(entry, commands, results, this) });
     return results;
   };
 };
 recordAppliesOf(GroupStateMachine);
 
-const keysOf = (commands: readonly Command[]): Pick<ObservedEntry, 'named' | 'deleted' | 'swept'> => {
+/** A put whose absolute expiry has passed must delete its key. */
+const kindAt = (
+  write: { readonly kind: TxnWrite['kind']; readonly expiresAtMs?: number },
+  timeMs: number,
+): TextChange['kind'] => {
+  if (write.expiresAtMs !== undefined && write.expiresAtMs <= timeMs) return 'delete';
+  return write.kind === 'increment' ? 'put' : write.kind;
+};
+
+const keysOf = (commands: readonly Command[], timeMs: number): Pick<ObservedEntry, 'named' | 'deleted' | 'swept'> => {
   const writes = commands.flatMap(({ operations, txn }) => [...operations, ...(txn?.writes ?? [])]);
   const read = commands.flatMap(({ txn }) => (txn ? [...txn.reads, ...txn.checks.map(({ key }) => key)] : []));
   return {
     named: new Set([...writes.map(({ key }) => key), ...read].map(textOf)),
     swept: commands.flatMap(({ sweep }) => sweep?.keys.map(textOf) ?? []),
-    deleted: new Set(writes.filter(({ kind }) => kind === 'delete').map(({ key }) => textOf(key))),
+    deleted: new Set(writes.filter((write) => kindAt(write, timeMs) === 'delete').map(({ key }) => textOf(key))),
   };
 };
 
@@ -110,7 +120,7 @@ const stepsOf = (
   { term, index }: EntryPosition,
   commands: readonly Command[],
   results: readonly ApplyResult[],
-  { parts }: TxnTable,
+  { txns: { parts }, timeMs }: GroupStateMachine,
 ): Pick<ObservedEntry, 'prepared' | 'resolves'> => ({
   prepared: commands.flatMap((command, at): ObservedPart | [] => {
     const verdict = verdictOf(results[at]!);
@@ -119,8 +129,8 @@ const stepsOf = (
     return {
       attempt: nameOf(command.step.attempt),
       version: { term, index },
-      keys: keysOf([command]).named,
-      writes: new Map(writes.map(({ key, kind }) => [textOf(key), kind === 'increment' ? 'put' : kind])),
+      keys: keysOf([command], timeMs).named,
+      writes: new Map(writes.map((write) => [textOf(write.key), kindAt(write, timeMs)])),
       changes: (parts.get(nameOf(command.step.attempt))?.writes ?? []).map(({ kind, key, value, ...rest }) => ({
         ...{ kind, key: textOf(key), value: kind === 'put' ? textOf(value) : '', expiresAtMs: rest.expiresAtMs },
         version: { term: rest.version.term, index: rest.version.index },

@@ -102,7 +102,7 @@ const REQUIRED = {
   txnCorruption: { common: ['change checked'], rare: ['effect records corrupted', 'replica repaired'] },
   txnExpiries: {
     common: ['expired by a sweep', 'read after an event'],
-    rare: ['expiry checked', 'expired by a request', 'written before the activation'],
+    rare: ['expiry checked', 'expired by a request', 'absolute expiry stored', 'written before the activation'],
   },
   txnBrokenLink: { common: ['progress without a link'], rare: ['link broken one way'] },
   impaired: {

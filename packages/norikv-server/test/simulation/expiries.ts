@@ -33,6 +33,8 @@ export class Expiries {
   readonly #rng: Rng;
   /** No caller uses a feature of the expiry level before this time, so the activation finds keys with a TTL. */
   readonly #usedFromMs: number;
+  /** The expiry that each put with an absolute one has asked for, by its value. */
+  readonly #expiriesMs = new Map<string, number>();
   #count = 0;
 
   constructor(sim: Simulation, log: AppliedLog, rng: Rng) {
@@ -68,6 +70,17 @@ export class Expiries {
     return { kind: 'put', key, value: `${++this.#count}`, ttlMs } as const;
   }
 
+  /** The expiry may have passed. No increment reaches the value of another such put. */
+  #putUntil(rng: Rng, key: string): TextWrite {
+    // The released build knows no such put.
+    if (this.#sim.profile.upgrades) return this.#put(key, 1);
+    const value = `-${++this.#count}000`;
+    const expiresAtMs =
+      Math.floor(this.#sim.clock.now()) + rng.pick([-60_000, rng.range(-10, 30), rng.range(30, 2000)]);
+    this.#expiriesMs.set(value, expiresAtMs);
+    return { kind: 'put', key, value, expiresAtMs };
+  }
+
   #request(rng: Rng, key: string, other: string): Request {
     const ttlMs = rng.pick([0, 1, rng.range(2, 2000)]);
     const put = this.#put(key, ttlMs);
@@ -77,6 +90,12 @@ export class Expiries {
       ...[txn({ kind: 'touch', key, ttlMs }), txn({ kind: 'touch', key, ttlMs })],
       txn({ kind: 'increment', key, by: 1, ttlMs }),
       txn({ ...put, ttlMs: 0, keepTtl: this.areInUse }),
+      txn(this.#putUntil(rng, key)),
+      {
+        kind: 'txn',
+        key,
+        txn: { writes: [key, `${LEASE_PREFIX} ${rng.int(TAGS)}}far`].map((each) => this.#putUntil(rng, each)) },
+      },
       { kind: 'delete', key },
       { kind: 'txn', key, txn: { checks: [{ key, is: 'absent' }], writes: [{ ...put, key: other }] } },
     ]);
@@ -85,6 +104,11 @@ export class Expiries {
   /** The first replica has applied an entry, so no watcher has its events yet. */
   onEntry({ named }: ObservedEntry, changes: readonly TextChange[]): void {
     const sim = this.#sim;
+    for (const { key, value, expiresAtMs } of changes.filter(({ value }) => this.#expiriesMs.has(value))) {
+      const askedMs = this.#expiriesMs.get(value);
+      if (expiresAtMs !== askedMs) throw new Error(`${key} expires at ${expiresAtMs}, and not at ${askedMs}`);
+      sim.count('absolute expiry stored');
+    }
     for (const change of changes.filter(({ kind }) => kind === 'expire')) {
       const { activation } = this.#log.model(groupOf(sim, change.key));
       sim.count(named.has(change.key) ? 'expired by a request' : 'expired by a sweep');

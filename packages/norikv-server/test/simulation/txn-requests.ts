@@ -13,7 +13,7 @@ export interface TextCheck {
 
 /** A `ttlMs` of 0 means no expiry. */
 export type TextWrite = { readonly key: string; readonly ttlMs?: number } & (
-  | { readonly kind: 'put'; readonly value: string; readonly keepTtl?: boolean }
+  | { readonly kind: 'put'; readonly value: string; readonly keepTtl?: boolean; readonly expiresAtMs?: number }
   | { readonly kind: 'increment'; readonly by: number; readonly min?: number }
   | { readonly kind: 'delete' | 'touch' }
 );
@@ -52,7 +52,14 @@ export const versionText = ({ term, index }: Version): string => `${term}.${inde
 const writeOf = (write: TextWrite): TxnWrite => {
   const [key, ttlMs] = [bytesOf(write.key), write.ttlMs ?? 0];
   if (write.kind === 'put')
-    return { kind: 'put', key, value: bytesOf(write.value), ttlMs, keepTtl: write.keepTtl === true };
+    return {
+      kind: 'put',
+      key,
+      value: bytesOf(write.value),
+      ttlMs,
+      keepTtl: write.keepTtl === true,
+      expiresAtMs: write.expiresAtMs,
+    };
   if (write.kind !== 'increment') return { kind: write.kind, key, ttlMs };
   const min = write.min === undefined ? undefined : BigInt(write.min);
   return { kind: 'increment', key, by: BigInt(write.by), min, max: undefined, ttlMs };
@@ -83,7 +90,15 @@ export const sendSdkTxn = async (client: NoriClient, txn: TextTxn, timeoutMs: nu
   });
   const writes = txn.writes?.map((write) => {
     const [key, ttlMs] = [write.key, write.ttlMs || undefined];
-    if (write.kind === 'put') return { type: write.kind, key, value: write.value, ttlMs, keepTtl: write.keepTtl };
+    if (write.kind === 'put')
+      return {
+        type: write.kind,
+        key,
+        value: write.value,
+        ttlMs,
+        keepTtl: write.keepTtl,
+        expiresAtMs: write.expiresAtMs,
+      };
     if (write.kind === 'increment')
       return { type: write.kind, key, by: write.by, ttlMs, ...(write.min !== undefined && { min: write.min }) };
     return write.kind === 'touch' ? { type: write.kind, key, ttlMs: ttlMs ?? null } : { type: write.kind, key };

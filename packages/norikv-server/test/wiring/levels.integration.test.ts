@@ -1,7 +1,7 @@
 import { afterEach, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { lacking } from '../../../../test/support/prerequisites.js';
 import { ClusterDirectory } from '../../src/core/cluster/cluster-directory.js';
-import { BASE_LEVEL, FEATURE_LEVEL } from '../../src/domain/cluster/features.js';
+import { ABSOLUTE_EXPIRY_LEVEL, BASE_LEVEL, FEATURE_LEVEL } from '../../src/domain/cluster/features.js';
 import { META_GROUP } from '../../src/domain/cluster/groups.js';
 import { BASE, hasReleased, importReleasedNode } from '../cluster/released-build.js';
 import { putOf, transact } from '../core/txns.js';
@@ -35,6 +35,15 @@ test('a new cluster has the newest level when its first node serves (rule 30)', 
   await cluster.requestInit(nodes);
   await cluster.until(() => nodes.some(({ running }) => running !== undefined), 1);
   expect(nodes.find(({ running }) => running)!.parts!.cluster!.meta.state.level).toBe(FEATURE_LEVEL);
+});
+
+test('a put with an absolute expiry is refused until no node holds a lower level (rule 30)', async () => {
+  await bootstrap({ config: { holdFeatureLevel: ABSOLUTE_EXPIRY_LEVEL - 1 } });
+  const writes = [{ ...putOf('k', 'v'), expiresAtMs: cluster.clock.now() + 3_600_000 }];
+  const send = () => cluster.settle(transact(node('n1').service!, { writes }));
+  await expect(send()).rejects.toMatchObject({ code: 'UNAVAILABLE', message: expect.stringContaining('level 16') });
+  await restart('n1');
+  expect(await send()).toMatchObject({ ok: true });
 });
 
 test('an initial member that dies before it registers blocks nothing, and is not taken for a restored one (rule 30)', async () => {

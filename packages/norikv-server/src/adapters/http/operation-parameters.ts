@@ -1,11 +1,12 @@
 // Parses the parameters of an operation, from a URL or a batch.
 
+import { LIMITS } from 'norikv-protocol';
 import { excerpt } from '../../domain/excerpt.js';
 import { CONSISTENCIES } from '../../domain/kv/read.js';
 import type { Version } from '../../domain/kv/version.js';
 import { NodeError } from '../../domain/node-error.js';
 import type { ReadFreshness } from '../../ports/kv.js';
-import { choiceParameter, durationParameter } from './query.js';
+import { choiceParameter, countParameter, durationParameter } from './query.js';
 import { parseVersion } from './version-text.js';
 
 /** The conditions that the store checks atomically. */
@@ -27,12 +28,18 @@ export const freshnessOf = (parameters: ReadonlyMap<string, string>): ReadFreshn
 export const ttlOf = (parameters: ReadonlyMap<string, string>): number =>
   durationParameter('ttl_ms', parameters.get('ttl_ms'), FOR_EVER);
 
-/** `ttl_ms` and `keep_ttl` of a put. @throws NodeError `INVALID_ARGUMENT` */
-export const expiryOf = (parameters: ReadonlyMap<string, string>): { ttlMs: number; keepTtl: boolean } => {
+/** `ttl_ms`, `keep_ttl` and `expires_at_ms` of a put. @throws NodeError `INVALID_ARGUMENT` */
+export const expiryOf = (
+  parameters: ReadonlyMap<string, string>,
+): { ttlMs: number; keepTtl: boolean; expiresAtMs?: number } => {
   const ttlMs = ttlOf(parameters);
   const keepTtl = choiceParameter('keep_ttl', parameters.get('keep_ttl'), ['true', 'false'], 'false') === 'true';
   if (keepTtl && ttlMs !== 0) throw new NodeError('INVALID_ARGUMENT', 'keep_ttl and ttl_ms are mutually exclusive');
-  return { ttlMs, keepTtl };
+  const expiresAtMs = countParameter('expires_at_ms', parameters.get('expires_at_ms'), LIMITS.expiresAtMsMax, FOR_EVER);
+  if (expiresAtMs === 0) return { ttlMs, keepTtl };
+  if (keepTtl || ttlMs !== 0)
+    throw new NodeError('INVALID_ARGUMENT', 'expires_at_ms, ttl_ms and keep_ttl are mutually exclusive');
+  return { ttlMs, keepTtl, expiresAtMs };
 };
 
 /** `if_absent` and `if_version`. @throws NodeError `INVALID_ARGUMENT` */

@@ -30,7 +30,7 @@ export const KEYS_ROUTE = {
 /** `/kv/{key}`. */
 export const KEY_ROUTE = {
   GET: ['view', ...FRESHNESS],
-  PUT: ['ttl_ms', 'if_absent', 'if_version', 'keep_ttl'],
+  PUT: ['ttl_ms', 'if_absent', 'if_version', 'keep_ttl', 'expires_at_ms'],
   DELETE: ['if_version'],
 } as const satisfies Methods;
 

@@ -35,7 +35,7 @@ const RANGE_FIELDS = ['prefix', 'prefixBase64', 'start', 'startBase64', 'end', '
 const UNBOUNDED = new Uint8Array(0);
 const CONDITIONS = ['version', 'absent', 'present'] as const;
 const WRITE_FIELDS = {
-  put: ['value', 'valueBase64', 'ttlMs', 'keepTtl'],
+  put: ['value', 'valueBase64', 'ttlMs', 'keepTtl', 'expiresAtMs'],
   delete: [],
   increment: ['by', 'min', 'max', 'ttlMs'],
   touch: ['ttlMs'],
@@ -74,12 +74,16 @@ const toCheck = (given: unknown): TxnCheck => {
   throw invalid(`${kind} is ${shown(value)}: write "absent":true or "present":true`);
 };
 
-const expiryOf = (fields: Fields): { ttlMs: number; keepTtl?: true } => {
+const expiryOf = (fields: Fields): { ttlMs: number; keepTtl?: true; expiresAtMs?: number } => {
   const keepTtl = fields.get('keepTtl') ?? false;
   if (typeof keepTtl !== 'boolean')
     throw invalid(`keepTtl is ${shown(keepTtl)}: must be true or false, without quotes`);
   if (keepTtl && fields.has('ttlMs')) throw invalid('keepTtl and ttlMs are mutually exclusive');
-  return { ttlMs: durationOf(fields, 'ttlMs'), ...(keepTtl && { keepTtl }) };
+  const ttlMs = durationOf(fields, 'ttlMs');
+  const expiresAtMs = durationOf(fields, 'expiresAtMs');
+  if (expiresAtMs === 0) return { ttlMs, ...(keepTtl && { keepTtl }) };
+  if (keepTtl || ttlMs !== 0) throw invalid('expiresAtMs, ttlMs and keepTtl are mutually exclusive');
+  return { ttlMs, expiresAtMs };
 };
 
 const toWrite = (given: unknown): TxnWrite => {

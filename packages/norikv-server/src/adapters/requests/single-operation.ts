@@ -1,7 +1,7 @@
 // Promise-based operations for the transports that handle one request at a time: unary RPCs and REST.
 
 import type { Clock } from 'nori-io';
-import { batchNeedsTxn, batchTxn, OPERATION_KIND, type OperationKind } from 'norikv-protocol';
+import { batchNeedsTxn, batchTxn, OPERATION_KIND, type OperationKind, writeNeedsTxn } from 'norikv-protocol';
 import type { Account } from '../../core/admission/account.js';
 import { AdmittedGet } from '../../core/admission/admitted-get.js';
 import { admitScan, admitTxn } from '../../core/admission/admitted-reads.js';
@@ -69,6 +69,8 @@ export interface SingleWrite {
   readonly ttlMs?: number;
   /** For a put: keeps the key's expiry. */
   readonly keepTtl?: boolean;
+  /** For a put: its expiry as a Unix time. */
+  readonly expiresAtMs?: number | undefined;
   readonly ifAbsent?: boolean;
   readonly ifVersion?: Version | undefined;
   readonly identity?: WriteIdentity | undefined;
@@ -187,7 +189,7 @@ export class SingleOperations {
    * @throws NodeError
    */
   write(write: SingleWrite, deadlineMs: number, disconnect: DisconnectSignal): Promise<Written> {
-    if (write.keepTtl) return this.#writeAsTxn([write], deadlineMs, disconnect).then(([written]) => written!);
+    if (writeNeedsTxn(write)) return this.#writeAsTxn([write], deadlineMs, disconnect).then(([written]) => written!);
     const { identity } = write;
     return this.#writing(write, (sink, trace) =>
       this.#start({ operations: [toOperation(write, 0)], identity, deadlineMs, sink, trace }, disconnect),
@@ -311,7 +313,16 @@ export class SingleOperations {
         if (problem !== undefined) throw problem;
         const { key, value, ttlMs, ifAbsent, ifVersion } = operation;
         if (write.kind === 'delete') return { kind: 'delete', key, ifAbsent, ifVersion };
-        return { kind: 'put', key, value, ttlMs, keepTtl: write.keepTtl === true, ifAbsent, ifVersion };
+        return {
+          kind: 'put',
+          key,
+          value,
+          ttlMs,
+          keepTtl: write.keepTtl === true,
+          expiresAtMs: write.expiresAtMs,
+          ifAbsent,
+          ifVersion,
+        };
       }),
     );
     if (batch.problem !== undefined) throw new NodeError('INVALID_ARGUMENT', `${batch.problem}.`);

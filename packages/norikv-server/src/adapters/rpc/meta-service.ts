@@ -84,7 +84,8 @@ export const metaService = (node: KvNode, drainSignal: AbortSignal): ServiceImpl
         isFirst = false;
         if (isKnown || cluster.revision <= revision) continue;
         revision = cluster.revision;
-        yield isJson ? { view: clusterView(cluster) } : encodedResponse(cluster);
+        const response = isJson ? { view: clusterView(cluster) } : encodedResponse(cluster);
+        yield { ...response, timeMs: BigInt(Math.floor(node.timeMs())), featureLevel: node.featureLevel() };
       }
     } finally {
       stop();

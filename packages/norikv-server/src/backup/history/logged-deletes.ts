@@ -2,6 +2,7 @@
 // watch lacks those deletes.
 import { decodeEntry } from '../../core/state-machine/decoded-entry.js';
 import type { GroupId } from '../../domain/cluster/groups.js';
+import { absoluteExpiryOf } from '../../domain/kv/txn.js';
 import type { EntryRun } from '../repository/backup.js';
 import { isUndo, markOf } from './undo-mark.js';
 
@@ -13,8 +14,11 @@ export function* deletesIn(
   if (data.length === 0) return;
   for (const command of decodeEntry({ group, term, index }, data).commands) {
     if (isUndo(markOf(command))) continue;
-    for (const { kind, key } of command.txn?.writes ?? command.operations.filter(({ ifVersion }) => !ifVersion)) {
-      if (kind === 'delete' && Buffer.compare(key.subarray(0, prefix.length), prefix) === 0) yield key;
+    for (const write of command.txn?.writes ?? command.operations.filter(({ ifVersion }) => !ifVersion)) {
+      const { key } = write;
+      // A put whose absolute expiry has passed is a delete.
+      const mayDelete = write.kind === 'delete' || absoluteExpiryOf(write) !== undefined;
+      if (mayDelete && Buffer.compare(key.subarray(0, prefix.length), prefix) === 0) yield key;
     }
   }
 }

@@ -5,7 +5,7 @@ import type { Outcome } from '../../domain/dedup/outcome.js';
 import type { Command } from '../../domain/kv/command.js';
 import { counterText } from '../../domain/kv/counter.js';
 import { NO_VALUE } from '../../domain/kv/read.js';
-import { claimOf, type Txn } from '../../domain/kv/txn.js';
+import { appliedKindOf, claimOf, type Txn } from '../../domain/kv/txn.js';
 import type { Version } from '../../domain/kv/version.js';
 import type { StoredValue } from '../../ports/stored-value.js';
 import type { KeyEvent, KeyState } from './key-event.js';
@@ -61,9 +61,11 @@ export const writesOfRequest = ({ operations, txn, step }: Command, outcome: Out
       : verdict.writes;
   const lock = step === undefined && (claimOf(txn) !== undefined || isRenewal(txn)) ? 'yes' : 'no';
   return txn.writes.map((write, at) => {
-    const { kind, key } = write;
+    const { key } = write;
+    const kind = appliedKindOf(write, results[at]!);
     const { version, deleted, value: counter, expiresAtMs } = results[at]!;
-    const value = kind === 'put' ? write.value : kind === 'increment' ? counterText(counter) : NO_VALUE;
+    const value =
+      kind === 'put' && write.kind === 'put' ? write.value : kind === 'increment' ? counterText(counter) : NO_VALUE;
     const isChange = kind !== 'delete' || deleted;
     return { kind, key, value, term: version.term, index: version.index, expiresAtMs, lock, isChange };
   });

@@ -2,7 +2,6 @@
 import { isUtf8 } from 'node:buffer';
 import { LIMITS } from 'norikv-protocol';
 import { shown } from '../../config/text.js';
-import { TTL_MS_MAX } from '../../core/requests/validation.js';
 import { InputError, type TextPosition } from './input-error.js';
 import type { JsonObject, JsonValue } from './json-reader.js';
 
@@ -103,10 +102,10 @@ const readBytes = (
 };
 
 /** Accepts digits in a string, which is how protobuf's JSON and some databases write a 64-bit integer. */
-const readExpiry = (field: JsonValue, nowMs: number, at: TextPosition): number => {
+const readExpiry = (field: JsonValue, at: TextPosition): number => {
   const given = typeof field === 'string' && /^\d+$/.test(field) ? Number(field) : field;
   if (given === null || given === 0) return 0;
-  if (typeof given === 'number' && given >= EXPIRY_MS_MIN && given <= nowMs + TTL_MS_MAX) return Math.ceil(given);
+  if (typeof given === 'number' && given >= EXPIRY_MS_MIN && given <= LIMITS.expiresAtMsMax) return Math.ceil(given);
   let what = kindOf(given);
   if (typeof given === 'number') {
     const guess = given < EXPIRY_MS_MIN ? 'seconds or a duration' : 'microseconds or nanoseconds';
@@ -116,14 +115,14 @@ const readExpiry = (field: JsonValue, nowMs: number, at: TextPosition): number =
 };
 
 /** @throws InputError */
-export const toImportRow = (fields: JsonObject, at: TextPosition, nowMs: number): ImportRow => {
+export const toImportRow = (fields: JsonObject, at: TextPosition): ImportRow => {
   for (const name of fields.keys()) if (!FIELDS.has(name)) throw new InputError(unknownField(name), at);
   const key = readBytes(fields, BYTES_FIELDS.key, at);
   if (key.length === 0) throw new InputError('the key is empty', at);
   return {
     key: typeof key !== 'string' && isUtf8(key) ? key.toString() : key,
     value: readBytes(fields, BYTES_FIELDS.value, at),
-    expiresAtMs: readExpiry(fields.get('expiresAtMs') ?? null, nowMs, at),
+    expiresAtMs: readExpiry(fields.get('expiresAtMs') ?? null, at),
     line: at.line,
   };
 };

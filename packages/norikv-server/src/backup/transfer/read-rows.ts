@@ -17,7 +17,6 @@ export interface ReadOptions {
  */
 export async function* readRows(
   chunks: AsyncIterable<Uint8Array> | Iterable<Uint8Array>,
-  nowMs: number,
   { isPartial, onBadRow }: ReadOptions = {},
 ): AsyncGenerator<readonly ImportRow[]> {
   const rows: ImportRow[] = [];
@@ -27,7 +26,7 @@ export async function* readRows(
   const reader = new JsonReader((fields, position) => {
     cutAt = fields.get('more') === true ? position : undefined;
     try {
-      rows.push(toImportRow(fields, position, nowMs));
+      rows.push(toImportRow(fields, position));
     } catch (error) {
       if (onBadRow === undefined || !(error instanceof InputError)) throw error;
       onBadRow(error, keyOfRow(fields));

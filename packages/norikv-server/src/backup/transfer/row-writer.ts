@@ -1,5 +1,4 @@
 import type { Clock } from 'nori-io';
-import { ttlUntil } from '../../core/requests/validation.js';
 import { sleep } from '../../core/time/waiting.js';
 import type { ImportRow } from './import-row.js';
 
@@ -25,7 +24,7 @@ export interface PutTarget {
   put(
     key: string | Uint8Array,
     value: string | Uint8Array,
-    options: { readonly ttlMs: number | undefined; readonly ifAbsent: boolean },
+    options: { readonly expiresAtMs: number | undefined; readonly ifAbsent: boolean },
   ): Promise<unknown>;
 }
 
@@ -144,11 +143,10 @@ export class RowWriter {
       this.#deferred.push(write);
       return;
     }
-    const { target, clock, ifAbsent } = this.#options;
+    const { target, ifAbsent } = this.#options;
     const { key, value, expiresAtMs } = write.row;
-    const ttlMs = expiresAtMs === 0 ? undefined : ttlUntil(expiresAtMs, clock.now());
     this.#inFlight++;
-    target.put(key, value, { ttlMs, ifAbsent }).then(
+    target.put(key, value, { expiresAtMs: expiresAtMs || undefined, ifAbsent }).then(
       () => this.#succeeded(write, ifAbsent ? 1 : write.rowCount),
       (error: unknown) => this.#failed(write, error),
     );

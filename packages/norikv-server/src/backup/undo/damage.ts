@@ -3,17 +3,15 @@ import { type KeyChange, liveAt } from '../history/history.js';
 import type { KeyState } from '../history/key-event.js';
 import { isUndo } from '../history/undo-mark.js';
 
-/** A put takes a TTL, so the expiry that an undo restores is off by its latency and by the skew of its clock. */
-const RESTORED_EXPIRY_TOLERANCE_MS = 60_000;
+type Stored = StoredValue | undefined;
 
-export const areAlike = (
-  a: StoredValue | undefined,
-  b: StoredValue | undefined,
-  toleranceMs = RESTORED_EXPIRY_TOLERANCE_MS,
-): boolean =>
-  a === undefined || b === undefined
-    ? a === b
-    : Math.abs(a.expiresAtMs - b.expiresAtMs) <= toleranceMs && Buffer.compare(a.value, b.value) === 0;
+export const areAlike = (a: Stored, b: Stored): boolean => mayBeRestored(a, b) && a?.expiresAtMs === b?.expiresAtMs;
+
+/** Whether an undo that set a key back to `goal` may have left `state`. Up to release 0.8.0, it shifted the expiry. */
+export const mayBeRestored = (state: Stored, goal: Stored): boolean =>
+  state === undefined || goal === undefined
+    ? state === goal
+    : (state.expiresAtMs === 0) === (goal.expiresAtMs === 0) && Buffer.compare(state.value, goal.value) === 0;
 
 /**
  * The selected writes of one key since the last other write that replaced it, and the writes after them.
@@ -75,5 +73,5 @@ export class Damage {
 }
 
 /** An undo removes a key whose old TTL has ended. */
-const restores = ({ after }: KeyChange, state: KeyState | undefined, nowMs: number): boolean =>
-  areAlike(after, after === undefined ? liveAt(state, nowMs) : state);
+const restores = ({ after, origin }: KeyChange, state: KeyState | undefined, nowMs: number): boolean =>
+  (isUndo(origin) ? mayBeRestored : areAlike)(after, after === undefined ? liveAt(state, nowMs) : state);

@@ -26,6 +26,8 @@ export class UndoPlan {
   readonly forced = new Map<number, Uint8Array>();
   /** The keys to write whose transactions are too large to be undone atomically. */
   nonAtomicKeys = 0;
+  /** Whether a key gets back a value with an expiry. */
+  restoresExpiry = false;
   /** The earliest time at which a key to restore is absent, perhaps by its expiry. */
   absentFromMs = Number.POSITIVE_INFINITY;
   readonly #scratch: ScratchSpace;
@@ -77,6 +79,7 @@ export class UndoPlan {
 
   #addFinal(step: Step): void {
     this.counts[step.action]++;
+    if (isWrite(step.action) && live(step.target, this.#nowMs)?.expiresAtMs) this.restoresExpiry = true;
     if (isWrite(step.action) && live(step.target, this.#nowMs) && step.expected?.expiresAtMs !== 0)
       this.absentFromMs = Math.min(this.absentFromMs, step.expected?.expiresAtMs ?? 0);
     if (isLeft(step.action)) this.left.add(step);

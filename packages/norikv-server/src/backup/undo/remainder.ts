@@ -5,7 +5,7 @@ import type { History, KeyChange } from '../history/history.js';
 import type { ScratchSpace } from '../history/scratch-space.js';
 import { isUndo } from '../history/undo-mark.js';
 import type { UndoJournal } from '../repository/undo-journal.js';
-import { areAlike } from './damage.js';
+import { areAlike, mayBeRestored } from './damage.js';
 import { type ForcedSets, UndoPlan } from './plan.js';
 import { actionAt, isLeft, type LeftReason, type Step } from './step.js';
 import { type PlanHeader, readPlan, type StoredKey } from './stored-plan.js';
@@ -38,11 +38,14 @@ export class Remainder {
   readonly tornBefore = new Map<number, Uint8Array>();
   readonly #isBack: boolean;
   readonly #nowMs: number;
+  /** Compares a key that the plan has written with its goal. */
+  readonly #isRestored: typeof areAlike;
   /** The requests in doubt of which a key is unchanged, and those of which one has its new value. */
   readonly #unapplied: Set<string>;
   readonly #guessed = new Set<string>();
 
-  private constructor(plan: UndoPlan, isBack: boolean, nowMs: number, unapplied: Set<string>) {
+  private constructor(plan: UndoPlan, header: PlanHeader, isBack: boolean, nowMs: number, unapplied: Set<string>) {
+    this.#isRestored = header.hasExactExpiries ? areAlike : mayBeRestored;
     this.#unapplied = unapplied;
     this.plan = plan;
     this.#isBack = isBack;
@@ -58,7 +61,7 @@ export class Remainder {
     unapplied: Set<string> = new Set(),
   ): Promise<Remainder> {
     const plan = await UndoPlan.open(scratch, header.txnCount);
-    const remainder = new Remainder(plan, isBack, scratch.environment.clock.now(), unapplied);
+    const remainder = new Remainder(plan, header, isBack, scratch.environment.clock.now(), unapplied);
     const keys = await readPlan(journal, scratch);
     let next = keys.next().value;
     let text = '';
@@ -102,7 +105,7 @@ export class Remainder {
       const request = `${step.txn} ${record}`;
       const mayBeApplied = !this.#unapplied.has(request);
       const hasMoved = mayBeApplied && last !== undefined && isUnknown(last) && !isSame(last.after, version);
-      const isAtGoal = hasMoved && areAlike(last.after, isUndone ? step.expected : step.target);
+      const isAtGoal = hasMoved && this.#isRestored(last.after, isUndone ? step.expected : step.target);
       // An application may have written the same value, so such a key counts as done, but is never written again.
       const isOwn = isAtGoal && isUndone === this.#isBack;
       const own = undo !== undefined && !isSame(undo.after, version) ? undo : isOwn ? last : undefined;
@@ -131,12 +134,17 @@ export class Remainder {
     const [state, other] = isUndone ? [step.target, step.expected] : [step.expected, step.target];
     const expected = version && state && { ...state, term: version.term, index: version.index };
     const write: Step = { ...step, action: step.action === 'rewrite' ? 'rewrite' : 'restore', expected, target: other };
-    const reason = isInDoubt ? (isReplaced ? 'changed' : 'gap') : this.#reasonToLeave(write, sequel);
+    const areSame = isSame(version, step.expected) ? areAlike : this.#isRestored;
+    const reason = isInDoubt ? (isReplaced ? 'changed' : 'gap') : this.#reasonToLeave(write, sequel, areSame);
     if (isInDoubt || isUndone === this.#isBack) plan.add({ ...write, action: reason ?? actionAt(write, this.#nowMs) });
     else plan.add({ ...write, txn: 0, action: 'undone' });
   }
 
-  #reasonToLeave({ expected, target }: Step, sequel: Sequel | undefined): LeftReason | undefined {
+  #reasonToLeave(
+    { expected, target }: Step,
+    sequel: Sequel | undefined,
+    areSame: typeof areAlike,
+  ): LeftReason | undefined {
     const last = sequel?.last;
     const mayBeUnseen = last === undefined ? sequel === undefined : last.isInGap;
     const current = last?.after;
@@ -144,7 +152,7 @@ export class Remainder {
     if (
       current !== undefined &&
       isUnknown(last!) &&
-      (last!.kind === 'touch' || !isSame(current, expected) || !areAlike(current, expected))
+      (last!.kind === 'touch' || !isSame(current, expected) || !areSame(current, expected))
     )
       return 'changed';
     if (live(expected, this.#nowMs)) return last !== undefined && current === undefined ? 'changed' : undefined;

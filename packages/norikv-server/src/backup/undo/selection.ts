@@ -157,7 +157,7 @@ export class Selection {
     if (later === 'replaced') return !holdsUpSet && areAlike(current, target) ? 'none' : 'changed';
     if (damage.isUnattributed) return 'gap';
     const isLock = !this.#choices.includesLocks && (current?.lock === 'yes' || target?.lock === 'yes');
-    if (areAlike(current, target, 0)) return !isLock && (txn !== 0 || damage.isOfUndo) ? 'rewrite' : 'none';
+    if (areAlike(current, target)) return !isLock && (txn !== 0 || damage.isOfUndo) ? 'rewrite' : 'none';
     if (isLock) return 'lock';
     return target === undefined ? 'remove' : 'restore';
   }

@@ -12,6 +12,8 @@ const RECORD_BYTES = 4 * 1024 * 1024;
 export interface PlanHeader<Options = unknown> {
   readonly options: Options;
   readonly startedMs: number;
+  /** Absent in a plan of release 0.8.0, which restores an expiry as a TTL. */
+  readonly hasExactExpiries?: true;
   readonly txnCount: number;
   /** The set IDs of the plan's marks count up from this. */
   readonly firstSetId: number;

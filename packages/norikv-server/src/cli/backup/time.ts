@@ -21,16 +21,20 @@ export const formatTime = (timeMs: number): string => new Date(timeMs).toISOStri
 
 /** Undefined for the latest backup. @throws CommandFailure */
 export const parseAt = (text = 'latest', option = '--at', otherForms = ''): BackupSelector | undefined => {
-  const refusal = (reason: string): CommandFailure => usageFailure(`${option}: ${shown(text)} ${reason}`);
   const clean = trimmed(text).toUpperCase();
   if (clean === 'LATEST') return undefined;
   const [, cluster, sequence] = ID.exec(clean) ?? [];
   if (sequence !== undefined) return { id: `b${sequence}`, ...(cluster && { cluster: cluster.toLowerCase() }) };
+  return { timeMs: parseZonedTime(option, text, `${otherForms}a backup ID such as b17, or `) };
+};
 
-  const [, date, minute, second = '00', fraction = '', zone] = TIME.exec(clean) ?? [];
+/** Returns Unix milliseconds. @param otherForms what else the option allows, for the error @throws CommandFailure */
+export const parseZonedTime = (option: string, text: string, otherForms = ''): number => {
+  const refusal = (reason: string): CommandFailure => usageFailure(`${option}: ${shown(text)} ${reason}`);
+  const [, date, minute, second = '00', fraction = '', zone] = TIME.exec(trimmed(text).toUpperCase()) ?? [];
   if (date === undefined) {
     throw refusal(
-      `is not allowed; allowed: ${otherForms}a backup ID such as b17, or a time with a zone, such as ` +
+      `is not allowed; allowed: ${otherForms}a time with a zone, such as ` +
         '2026-03-01T14:30:00Z or "2026-03-01 15:30 +01:00"',
     );
   }
@@ -49,7 +53,7 @@ export const parseAt = (text = 'latest', option = '--at', otherForms = ''): Back
   if (zone === '') throw refusal(`has no time zone; write ${spellings(stem)}`);
   const offset = ZONE.exec(zone);
   const timeMs = offset === null ? Number.NaN : Date.parse(`${wallClock}${offset[1] ?? '+00'}:${offset[2] ?? '00'}`);
-  if (!Number.isNaN(timeMs)) return { timeMs };
+  if (!Number.isNaN(timeMs)) return timeMs;
   if (/^[AP]\.?M\b/.test(zone)) throw refusal('has AM or PM; write the hour from 0 to 23, and then a zone such as Z');
   throw refusal(`has an unknown or ambiguous time zone; write ${spellings(stem)}`);
 };

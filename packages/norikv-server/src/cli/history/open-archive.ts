@@ -1,5 +1,5 @@
 // Opens the backups of a period for `norikv history` and `norikv undo`.
-import { nodeFileSystem, systemClock } from 'nori-io';
+import { type Clock, nodeFileSystem, systemClock } from 'nori-io';
 import { limitGarbage } from '../../adapters/process/garbage-limit.js';
 import { BackupError } from '../../backup/backup-error.js';
 import { type Archive, type Bound, type Period, timeOf } from '../../backup/history/archive.js';
@@ -49,13 +49,15 @@ export interface ArchiveSource {
   readonly tempDir: string;
   readonly keys: BackupKeys;
   readonly destination: Destination;
+  /** Ages such as `--since 5m` count from its time, and keys expire by it. */
+  readonly clock: Clock;
 }
 
-export const openSource = async (flags: ArchiveFlags): Promise<ArchiveSource> => {
+export const openSource = async (flags: ArchiveFlags, clock: Clock = systemClock): Promise<ArchiveSource> => {
   limitGarbage();
   const tempDir = parseTempDir(flags.tempDir);
   const top = await openDestination(flags.from);
-  return { tempDir, keys: await loadBackupKeys(flags, top), destination: await Destination.open(top) };
+  return { tempDir, keys: await loadBackupKeys(flags, top), destination: await Destination.open(top), clock };
 };
 
 /**
@@ -63,12 +65,12 @@ export const openSource = async (flags: ArchiveFlags): Promise<ArchiveSource> =>
  * @param liveClusterId for an undo, which needs that cluster's backups up to the latest
  */
 export const withArchive = async <T>(
-  { tempDir, keys, destination }: ArchiveSource,
+  { tempDir, keys, destination, clock }: ArchiveSource,
   flags: ArchiveFlags,
   liveClusterId: string | undefined,
   use: (archive: OpenArchive) => Promise<T>,
 ): Promise<T> => {
-  const end = parseMoment('--until', flags.until ?? 'latest');
+  const end = parseMoment('--until', flags.until ?? 'latest', clock.now());
   const all = (await destination.list()).filter(({ kind }) => kind !== 'recovery');
   if (all.length === 0) throw new BackupError('BACKUP_NOT_FOUND', describeMissing(all, undefined));
   const clusterId = liveClusterId ?? (findBackup(all, end) ?? all.at(-1)!).clusterId;
@@ -76,7 +78,7 @@ export const withArchive = async <T>(
   if (backups.length === 0) throw await foreignCluster(flags, destination.store, all.at(-1)!.clusterId, clusterId);
   const progress = new ProgressLine();
   if (liveClusterId !== undefined && all[0]!.clusterId !== clusterId) {
-    const start = parseMoment('--since', flags.since!);
+    const start = parseMoment('--since', flags.since!, clock.now());
     const { id, timeMs } = backups[0]!;
     if (start !== undefined && ('timeMs' in start ? start.timeMs < timeMs : findBackup(backups, start) === undefined))
       progress.note(`This cluster was restored. An undo reaches only the writes after its own first backup, ${id}.`);
@@ -102,15 +104,15 @@ export const withArchive = async <T>(
   const since =
     flags.since === undefined
       ? Math.min(timeOf(until), latest.timeMs) - DAY_MS
-      : await boundOf(parseMoment('--since', flags.since));
-  checkCoverage(flags, { since, until }, latest, progress);
+      : await boundOf(parseMoment('--since', flags.since, clock.now()));
+  checkCoverage(flags, { since, until }, latest, progress, clock.now());
   // An undo must select no write that the history could not show.
   const period = { since, until: typeof until === 'number' && until >= latest.timeMs ? latest : until };
   const [first, last] = placesOf(backups, period);
   const archive = { backups: backups.slice(first, liveClusterId === undefined ? last + 1 : undefined), read };
 
   return withPin(store, backups[first]!.id, () =>
-    withScratch(tempDir, (scratch) => {
+    withScratch({ tempDir, clock }, (scratch) => {
       const readHistory = async (
         query: Omit<HistoryQuery, 'period'>,
         extended: Archive = archive,
@@ -154,10 +156,16 @@ const foreignCluster = async (
   );
 };
 
-const checkCoverage = (flags: ArchiveFlags, { since, until }: Period, latest: Backup, progress: ProgressLine): void => {
-  const age = formatDuration(Math.max(0, Date.now() - latest.timeMs));
+const checkCoverage = (
+  flags: ArchiveFlags,
+  { since, until }: Period,
+  latest: Backup,
+  progress: ProgressLine,
+  nowMs: number,
+): void => {
+  const age = formatDuration(Math.max(0, nowMs - latest.timeMs));
   const ending = `The latest backup is ${latest.id} of ${formatTime(latest.timeMs)}, ${age} ago`;
-  if (typeof since === 'number' && since > Math.max(Date.now(), latest.timeMs)) {
+  if (typeof since === 'number' && since > Math.max(nowMs, latest.timeMs)) {
     throw usageFailure(`--since: ${formatTime(since)} is in the future; check its time zone`);
   }
   const reachesEnd = timeOf(until) >= latest.timeMs;
@@ -180,13 +188,16 @@ const placesOf = (backups: readonly BackupSummary[], { since, until }: Period): 
   return [first, Math.max(first, last)];
 };
 
-export const withScratch = <T>(parent: string, use: (scratch: ScratchSpace) => Promise<T>): Promise<T> =>
+export const withScratch = <T>(
+  { tempDir: parent, clock }: Pick<ArchiveSource, 'tempDir' | 'clock'>,
+  use: (scratch: ScratchSpace) => Promise<T>,
+): Promise<T> =>
   withTempDir(nodeFileSystem, parent, async (dir, fs) => {
     const stop = new AbortController();
     void new StopSignal().received.then((name) => stop.abort(new CommandFailure('CANCELLED', `Stopped by ${name}.`)));
     let scratch: ScratchSpace | undefined;
     try {
-      scratch = await ScratchSpace.open({ fs, clock: systemClock, signal: stop.signal }, dir);
+      scratch = await ScratchSpace.open({ fs, clock, signal: stop.signal }, dir);
       return await use(scratch);
     } catch (error) {
       throw /^(IO|LSM)_/.test(String((error as { code?: unknown }).code)) ? tempDirFailure(parent, error) : error;

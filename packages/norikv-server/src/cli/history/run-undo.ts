@@ -13,7 +13,7 @@ import { unfinishedPlan } from '../../backup/undo/stored-plan.js';
 import { asWord } from '../../config/text.js';
 import { abortable, sleep } from '../../core/time/waiting.js';
 import { formatTime } from '../backup/time.js';
-import { refuseWrongClock } from '../clock-check.js';
+import { type ClusterTime, readClusterTime } from '../cluster-time.js';
 import { ask } from '../deploy/terminal.js';
 import { CommandFailure, describeFailure, EXIT } from '../failure.js';
 import { exitEarly, writeError, writeJson, writeOut } from '../output.js';
@@ -51,13 +51,13 @@ const LATE_REQUEST_MS = 10_000;
 
 export const runUndo = (flags: UndoFlags, session: SessionOptions): Promise<void> =>
   withClient(session, async (client) => {
-    const [clusterId] = await Promise.all([clusterIdOf(client), refuseWrongClock(session)]);
-    const source = await openSource(flags);
+    const [clusterId, { clock, expiryRefusal }] = await Promise.all([clusterIdOf(client), readClusterTime(session)]);
+    const source = await openSource(flags, clock);
     const journal = await UndoJournal.open(source.destination.storeOf(clusterId), source.keys, randomUUID());
-    await new UndoCommand({ flags, session, client, clusterId, source, journal }).run();
+    await new UndoCommand({ flags, session, client, clusterId, source, journal, expiryRefusal }).run();
   });
 
-interface Context {
+interface Context extends Pick<ClusterTime, 'expiryRefusal'> {
   readonly flags: UndoFlags;
   readonly session: SessionOptions;
   readonly client: NoriClient;
@@ -235,7 +235,7 @@ class UndoCommand {
     await this.#withWork(abandonWith)
       .catch((error: { readonly code?: unknown }) => {
         if (isRead || error.code === 'CANCELLED') throw error;
-        return withScratch(source.tempDir, (scratch) => abandonWith(undefined, { scratch }));
+        return withScratch(source, (scratch) => abandonWith(undefined, { scratch }));
       })
       .catch((error: unknown) =>
         !isRead && isUnreadable(error) ? this.#endPlan(undefined, error) : Promise.reject(error),
@@ -250,7 +250,7 @@ class UndoCommand {
     await printSteps(remainder?.plan.left ?? [], output);
     if (!isJson) for (const entry of torn ?? []) await writeOut(`${describeTorn(new Map([entry])).trim()}\n`);
     const abandoned = this.#flags.yes ?? (await confirm('Abandon the unfinished undo?'));
-    if (abandoned) await this.#context.journal.end(torn?.size === 0 ? undefined : systemClock.now());
+    if (abandoned) await this.#context.journal.end(torn?.size === 0 ? undefined : this.#context.source.clock.now());
     if (isJson) await writeJson({ abandoned, ...tornJson(torn) });
     else
       await writeOut(abandoned ? 'The plan is abandoned.\n' : 'Nothing was changed. Add --yes to abandon the plan.\n');

@@ -16,6 +16,8 @@ export interface UndoSetting extends Connection {
   readonly journal: UndoJournal;
   readonly archive: Archive;
   readonly prefix: Uint8Array;
+  /** Set if the cluster cannot restore a key's expiry. */
+  readonly expiryRefusal?: Error | undefined;
   readHistory(query: Omit<HistoryQuery, 'period'>, archive: Archive): Promise<History>;
 }
 
@@ -68,6 +70,7 @@ export class UndoWork {
     this.#header = {
       options,
       startedMs: scratch.environment.clock.now(),
+      hasExactExpiries: true,
       txnCount: this.history.txnCount,
       firstSetId: randomInt(SET_ID_LIMIT),
       torn: [...selection.plan.torn.keys(), ...selection.plan.forced.keys()],
@@ -130,6 +133,7 @@ export class UndoWork {
 
   #adopt(plan: UndoPlan): void {
     this.plan = plan;
+    if (plan.restoresExpiry && this.#setting.expiryRefusal !== undefined) throw this.#setting.expiryRefusal;
     const refusal = plan.absentFromMs < Number.POSITIVE_INFINITY ? this.cluster.followDeletes() : undefined;
     if (refusal !== undefined && plan.absentFromMs <= this.#setting.scratch.environment.clock.now()) throw refusal;
   }

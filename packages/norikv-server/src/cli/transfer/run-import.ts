@@ -1,11 +1,11 @@
-import { systemClock } from 'nori-io';
+import { type Clock, systemClock } from 'nori-io';
 import type { ImportRow } from '../../backup/transfer/import-row.js';
 import { InputError } from '../../backup/transfer/input-error.js';
 import { readRows } from '../../backup/transfer/read-rows.js';
 import { type PutTarget, RowWriter } from '../../backup/transfer/row-writer.js';
 import { displayKey } from '../../domain/display-text.js';
 import { ProgressLine } from '../backup/progress.js';
-import { refuseWrongClock } from '../clock-check.js';
+import { readClusterTime } from '../cluster-time.js';
 import { CommandFailure, describeFailure } from '../failure.js';
 import { writeError, writeResult } from '../output.js';
 import { type SessionOptions, withClient } from '../session.js';
@@ -17,6 +17,7 @@ import { withOutcome } from './outcome.js';
 const RETRY_FOR_TIMEOUTS = 6;
 
 const KEY_BYTES_SHOWN = 100;
+const BAD_ROWS_SHOWN = 20;
 
 export interface ImportOptions {
   /** `-` for stdin. */
@@ -40,28 +41,26 @@ interface ImportCounts {
 /** Selects the rows to write in one pass, and counts the others. */
 class RowFilter {
   readonly counts = { rows: 0, expired: 0, outsidePrefix: 0 };
-  /** Whether a row with the prefix has an expiry. */
-  hasExpiry = false;
   readonly #prefix: string;
   readonly #prefixBytes: Buffer;
+  readonly #clock: () => Promise<Clock>;
 
-  constructor(prefix: string) {
+  /** @param clock is asked only if a row with the prefix has an expiry */
+  constructor(prefix: string, clock: () => Promise<Clock>) {
+    this.#clock = clock;
     this.#prefix = prefix;
     this.#prefixBytes = Buffer.from(prefix);
   }
 
-  select(rows: readonly ImportRow[]): ImportRow[] {
+  async select(rows: readonly ImportRow[]): Promise<ImportRow[]> {
     const { counts } = this;
-    const nowMs = systemClock.now();
+    const inside = rows.filter(({ key }) => this.#hasPrefix(key));
+    const nowMs = inside.some(({ expiresAtMs }) => expiresAtMs !== 0) ? (await this.#clock()).now() : 0;
+    const live = inside.filter(({ expiresAtMs }) => expiresAtMs === 0 || expiresAtMs > nowMs);
     counts.rows += rows.length;
-    return rows.filter(({ key, expiresAtMs }) => {
-      const hasPrefix = this.#hasPrefix(key);
-      this.hasExpiry ||= hasPrefix && expiresAtMs !== 0;
-      if (!hasPrefix) counts.outsidePrefix++;
-      else if (expiresAtMs !== 0 && expiresAtMs <= nowMs) counts.expired++;
-      else return true;
-      return false;
-    });
+    counts.outsidePrefix += rows.length - inside.length;
+    counts.expired += inside.length - live.length;
+    return live;
   }
 
   #hasPrefix(key: string | Buffer): boolean {
@@ -81,7 +80,7 @@ const abortOnStopSignal = (): AbortSignal => {
  * One run of `norikv import`.
  *
  * 1. Open the input and connect, so that a wrong path or endpoint is reported before a long validation.
- * 2. Validate every row, and the clock if a row has an expiry. A dry run ends here, and does not connect.
+ * 2. Validate every row. A dry run ends here, and does not connect.
  * 3. Read the input again and write the rows ({@link RowWriter}).
  *
  * Every failure says whether anything was written.
@@ -92,6 +91,7 @@ class Import {
   readonly #progress = new ProgressLine();
   /** Set when the writes begin. */
   #written: (() => string) | undefined;
+  #clusterClock: Promise<Clock> | undefined;
 
   constructor(options: ImportOptions, session: SessionOptions) {
     this.#options = options;
@@ -113,10 +113,19 @@ class Import {
     }
   }
 
+  /** The clock by which rows have expired. */
+  readonly #clock = async (): Promise<Clock> => {
+    if (this.#options.isDryRun) return systemClock;
+    this.#clusterClock ??= readClusterTime(this.#session).then(({ clock, expiryRefusal }) =>
+      expiryRefusal === undefined ? clock : Promise.reject(expiryRefusal),
+    );
+    return this.#clusterClock;
+  };
+
   /** Returns what an import without `ifAbsent` would do now. */
   async #validate(input: ImportInput): Promise<ImportCounts> {
     const { prefix, isDryRun, isPartial, tempDir } = this.#options;
-    const filter = new RowFilter(prefix);
+    const filter = new RowFilter(prefix, this.#clock);
     let written = 0;
     this.#progress.update(() => `Validated ${filter.counts.rows} rows`);
     /** Printed once another error follows. The last one ends the command. */
@@ -125,23 +134,28 @@ class Import {
       this.#progress.end();
       if (latest !== undefined) writeError(describeFailure(this.#failure(latest)).line);
     };
+    let badRows = 0;
     const onBadRow = (error: InputError, key: Buffer | undefined): void => {
+      if (++badRows > BAD_ROWS_SHOWN) return;
       printLatest();
       if (key?.length) error.message += ` (key ${displayKey(key.subarray(0, KEY_BYTES_SHOWN))})`;
       latest = error;
     };
+    const countUnshown = (): void => {
+      if (badRows <= BAD_ROWS_SHOWN) return;
+      printLatest();
+      latest = new InputError(`${badRows} rows are invalid, of which the first ${BAD_ROWS_SHOWN} are shown`);
+    };
     try {
-      for await (const rows of readRows(input.firstPass(isDryRun ? undefined : tempDir), systemClock.now(), {
-        isPartial,
-        onBadRow,
-      }))
-        written += filter.select(rows).length;
+      for await (const rows of readRows(input.firstPass(isDryRun ? undefined : tempDir), { isPartial, onBadRow }))
+        written += (await filter.select(rows)).length;
     } catch (error) {
+      countUnshown();
       printLatest();
       throw error;
     }
+    countUnshown();
     if (latest !== undefined) throw latest;
-    if (filter.hasExpiry && !isDryRun) await refuseWrongClock(this.#session);
     return { ...filter.counts, written, existing: 0 };
   }
 
@@ -149,7 +163,7 @@ class Import {
     const { prefix, ifAbsent, isPartial } = this.#options;
     const retryForMs = RETRY_FOR_TIMEOUTS * this.#session.timeoutMs;
     const writer = new RowWriter({ target, clock: systemClock, ifAbsent, retryForMs, signal: abortOnStopSignal() });
-    const filter = new RowFilter(prefix);
+    const filter = new RowFilter(prefix, this.#clock);
     const written = (): string => `${writer.counts.written} of ${planned.written} rows`;
     this.#written = written;
     this.#progress.update(() => {
@@ -157,8 +171,7 @@ class Import {
       const retry = writer.lastFailure === undefined ? '' : `; retrying after ${writer.lastFailure.code}`;
       return `Wrote ${written()}${existing > 0 ? `, skipped ${existing} existing` : ''}${retry}`;
     });
-    for await (const rows of readRows(input.secondPass(), systemClock.now(), { isPartial }))
-      await writer.write(filter.select(rows));
+    for await (const rows of readRows(input.secondPass(), { isPartial })) await writer.write(await filter.select(rows));
     await writer.finish();
     if (filter.counts.rows !== planned.rows) throw new InputError('the file changed during the import');
     return { ...filter.counts, ...writer.counts };

@@ -207,6 +207,14 @@ class GuardedNode implements KvNode {
     return this.#node.cluster();
   }
 
+  timeMs(): number {
+    return this.#node.timeMs();
+  }
+
+  featureLevel(): number {
+    return this.#node.featureLevel();
+  }
+
   onClusterChange(listener: () => void): () => void {
     return this.#node.onClusterChange(listener);
   }

@@ -2,7 +2,16 @@
 import { LIMITS } from 'norikv-protocol';
 import type { Outcome } from '../../domain/dedup/outcome.js';
 import { writesToCheck } from '../../domain/kv/keep-ttl.js';
-import { isTxnError, type Txn, type TxnError, type TxnResult, type TxnVerdict } from '../../domain/kv/txn.js';
+import {
+  absoluteExpiryOf,
+  hasAbsoluteExpiry,
+  isTxnError,
+  type Txn,
+  type TxnError,
+  type TxnResult,
+  type TxnSuccess,
+  type TxnVerdict,
+} from '../../domain/kv/txn.js';
 import { NodeError } from '../../domain/node-error.js';
 
 /** What the caller receives for the outcome of its sequence. */
@@ -50,13 +59,23 @@ const ERRORS: Readonly<Record<TxnError['reason'], (index: number, txn: Txn) => N
     ),
 };
 
+/** A put whose expiry had passed is stored with a delete's result, whose expiry of 0 would read as "never". */
+const withGivenExpiries = ({ writes }: Txn, success: TxnSuccess): TxnSuccess => ({
+  ...success,
+  writes: success.writes.map((result, at) => {
+    const expiresAtMs = absoluteExpiryOf(writes[at]!);
+    return expiresAtMs === undefined ? result : { ...result, deleted: false, expiresAtMs };
+  }),
+});
+
 /**
  * What the caller receives for a verdict. The transaction's own checks are followed by those of its puts that keep a TTL.
  * A changed range is stored as a failed check after all of them.
  */
 export const resultOfVerdict = (txn: Txn, verdict: TxnVerdict): TxnResult | NodeError => {
   if (isTxnError(verdict)) return ERRORS[verdict.reason](verdict.index, txn);
-  if (verdict.ok || verdict.reason !== 'check' || verdict.index < txn.checks.length) return verdict;
+  if (verdict.ok) return hasAbsoluteExpiry(txn) ? withGivenExpiries(txn, verdict) : verdict;
+  if (verdict.reason !== 'check' || verdict.index < txn.checks.length) return verdict;
   const at = verdict.index - txn.checks.length;
   const puts = writesToCheck(txn);
   if (at < puts.length) return { ...verdict, reason: 'absent', index: puts[at]! };

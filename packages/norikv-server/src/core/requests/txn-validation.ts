@@ -1,24 +1,47 @@
 import { LIMITS } from 'norikv-protocol';
+import { ABSOLUTE_EXPIRY_LEVEL } from '../../domain/cluster/features.js';
 import type { ShardId } from '../../domain/cluster/groups.js';
 import { keyText } from '../../domain/codec/byte-text.js';
 import { isInt64 } from '../../domain/kv/counter.js';
 import { withPresenceChecks } from '../../domain/kv/keep-ttl.js';
-import { claimOf, keepsTtl, type Txn, type TxnCheck, type TxnWrite, txnBytes } from '../../domain/kv/txn.js';
-import type { NodeError } from '../../domain/node-error.js';
+import {
+  claimOf,
+  hasAbsoluteExpiry,
+  keepsTtl,
+  type Txn,
+  type TxnCheck,
+  type TxnWrite,
+  txnBytes,
+} from '../../domain/kv/txn.js';
+import { NodeError } from '../../domain/node-error.js';
 import type { Router } from './router.js';
 import { invalid, keyProblem, ttlProblem, valueProblem, versionProblem } from './validation.js';
 
 const WAITER_BYTES = 16;
+const LEVEL_RETRY_AFTER_MS = 500;
 
 const checkProblem = (check: TxnCheck): NodeError | undefined =>
   keyProblem(check.key) ?? (check.kind === 'version' ? versionProblem(check.version) : undefined);
+
+const absoluteExpiryProblem = ({
+  expiresAtMs,
+  ttlMs,
+  keepTtl,
+}: Extract<TxnWrite, { kind: 'put' }>): NodeError | undefined => {
+  if (expiresAtMs === undefined) return undefined;
+  if (keepTtl || ttlMs > 0) return invalid('A put with an absolute expiry can neither set nor keep a TTL.');
+  if (Number.isInteger(expiresAtMs) && expiresAtMs > 0 && expiresAtMs <= LIMITS.expiresAtMsMax) return undefined;
+  return invalid(
+    `The expiry is ${expiresAtMs}; it must be a Unix time in milliseconds, from 1 to ${LIMITS.expiresAtMsMax}.`,
+  );
+};
 
 const writeProblem = (write: TxnWrite): NodeError | undefined => {
   if (write.kind === 'delete') return keyProblem(write.key);
   const problem = keyProblem(write.key) ?? ttlProblem(write.ttlMs);
   if (problem !== undefined || write.kind === 'touch') return problem;
   if (keepsTtl(write) && write.ttlMs > 0) return invalid('A put cannot both keep the TTL and set one.');
-  if (write.kind === 'put') return valueProblem(write.value);
+  if (write.kind === 'put') return valueProblem(write.value) ?? absoluteExpiryProblem(write);
   const { by, min, max } = write;
   if (!isInt64(by) || (min !== undefined && !isInt64(min)) || (max !== undefined && !isInt64(max))) {
     return invalid('The amount and the bounds of an increment must be signed 64-bit integers.');
@@ -82,6 +105,20 @@ export const txnProblem = (txn: Txn): NodeError | undefined => {
   const bytes = txnBytes(withPresenceChecks(txn));
   if (bytes <= LIMITS.requestBytesMax) return undefined;
   return invalid(`The transaction has ${bytes} bytes; the limit is ${LIMITS.requestBytesMax}.`);
+};
+
+/**
+ * Returns an error if some member could not read the transaction. It is retryable: this node may be the last to learn of
+ * the level, and another may have applied an earlier attempt.
+ */
+export const levelProblem = (txn: Txn, featureLevel: number): NodeError | undefined => {
+  if (featureLevel >= ABSOLUTE_EXPIRY_LEVEL || !hasAbsoluteExpiry(txn)) return undefined;
+  return new NodeError(
+    'UNAVAILABLE',
+    `A put with an absolute expiry needs feature level ${ABSOLUTE_EXPIRY_LEVEL}, and the cluster has ${featureLevel}. ` +
+      'Nothing was written. Finish the upgrade and remove any hold, or give a TTL.',
+    { retryAfterMs: LEVEL_RETRY_AFTER_MS },
+  );
 };
 
 /** The one shard of a transaction's keys; undefined if it has no key. */

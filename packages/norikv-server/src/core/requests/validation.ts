@@ -56,22 +56,7 @@ export const valueProblem = (value: Uint8Array): NodeError | undefined => {
 
 const YEAR_MS = 31_536_000_000;
 
-/** Whether a TTL equals a Unix time from 2025 to 2037. Whole years are durations, and 2^31 seconds is above the range. */
-const isTimestamp = (ttlMs: number): boolean => ttlMs > 55 * YEAR_MS && ttlMs < 68 * YEAR_MS && ttlMs % YEAR_MS !== 0;
-
-/** The TTL that restores an expiry. One that would be refused as a Unix time is rounded up to whole years. */
-export const ttlUntil = (expiresAtMs: number, nowMs: number): number => {
-  const ttlMs = Math.max(1, expiresAtMs - nowMs);
-  return isTimestamp(ttlMs) ? Math.ceil(ttlMs / YEAR_MS) * YEAR_MS : ttlMs;
-};
-
 export const ttlProblem = (ttlMs: number): NodeError | undefined => {
-  if (isTimestamp(ttlMs)) {
-    return invalid(
-      `The time to live is ${ttlMs} ms, which looks like a Unix time; pass a duration. ` +
-        'One between 55 and 68 years must be a multiple of 365 days.',
-    );
-  }
   if (ttlMs === 0 || (Number.isInteger(ttlMs) && ttlMs > 0 && ttlMs <= TTL_MS_MAX)) return undefined;
   return invalid(`The time to live is ${ttlMs} ms; it must be a whole number from 1 to ${TTL_MS_MAX}, or 0 for none.`);
 };

@@ -2,7 +2,14 @@ import type { GroupId } from '../../domain/cluster/groups.js';
 import { keyText } from '../../domain/codec/byte-text.js';
 import { type Outcome, txnOutcome } from '../../domain/dedup/outcome.js';
 import { counterText } from '../../domain/kv/counter.js';
-import { readOnlyKeysOf, type Txn, type TxnSuccess, type TxnWrite, txnBytes } from '../../domain/kv/txn.js';
+import {
+  appliedKindOf,
+  readOnlyKeysOf,
+  type Txn,
+  type TxnSuccess,
+  type TxnWrite,
+  txnBytes,
+} from '../../domain/kv/txn.js';
 import type { Version } from '../../domain/kv/version.js';
 import { asNodeError, type NodeError } from '../../domain/node-error.js';
 import { changesOfPart } from '../../domain/txn/parts.js';
@@ -63,7 +70,7 @@ export class EntryTxns implements TxnState {
     for (let i = 0; i < writes.length; i++) {
       const write = writes[i]!;
       const { version, value, expiresAtMs } = success.writes[i]!;
-      if (write.kind !== 'delete') {
+      if (appliedKindOf(write, success.writes[i]!) !== 'delete') {
         const bytes = this.#valueOf(write, value);
         this.#storage.stagePut(this.#group, write.key, bytes, version.term, version.index, expiresAtMs);
       } else this.#storage.stageDelete(this.#group, write.key);

@@ -50,6 +50,12 @@ const holds = (check: TxnCheck, current: StoredValue | undefined): boolean => {
 
 const expiryOf = (ttlMs: number, timeMs: number): number => (ttlMs > 0 ? timeMs + ttlMs : 0);
 
+/** A put whose absolute expiry has passed is evaluated as a delete. */
+const effectiveWrite = (write: TxnWrite, timeMs: number): TxnWrite =>
+  write.kind === 'put' && write.expiresAtMs !== undefined && write.expiresAtMs <= timeMs
+    ? { kind: 'delete', key: write.key }
+    : write;
+
 /** The result of one write, or the reason to reject the transaction. */
 const evaluateWrite = (
   write: TxnWrite,
@@ -57,8 +63,10 @@ const evaluateWrite = (
   { version, timeMs }: TxnState,
 ): TxnWriteResult | Rejection['reason'] => {
   switch (write.kind) {
-    case 'put':
-      return { version, deleted: false, value: 0n, expiresAtMs: current?.expiresAtMs ?? expiryOf(write.ttlMs, timeMs) };
+    case 'put': {
+      const expiresAtMs = write.expiresAtMs ?? current?.expiresAtMs ?? expiryOf(write.ttlMs, timeMs);
+      return { version, deleted: false, value: 0n, expiresAtMs };
+    }
     case 'delete':
       return { version, deleted: current !== undefined, value: 0n, expiresAtMs: 0 };
     case 'touch':
@@ -89,7 +97,7 @@ export const evaluateTxn = (txn: Txn, state: TxnState): TxnVerdict => {
   const writes = new Array<TxnWriteResult>(txn.writes.length);
   let writtenBytes: number | undefined;
   for (let i = 0; i < writes.length; i++) {
-    const write = txn.writes[i]!;
+    const write = effectiveWrite(txn.writes[i]!, state.timeMs);
     const current = write.kind === 'put' && !write.keepTtl ? undefined : state.get(write.key);
     const result = evaluateWrite(write, current, state);
     if (result === 'bounds' && current !== undefined) {

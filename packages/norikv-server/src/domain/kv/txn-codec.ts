@@ -5,6 +5,7 @@ import type { ByteReader } from '../codec/byte-reader.js';
 import type { ByteWriter } from '../codec/byte-writer.js';
 import { decodeList, encodeList } from '../codec/lists.js';
 import {
+  absoluteExpiryOf,
   keepsTtl,
   type Txn,
   type TxnCheck,
@@ -17,7 +18,7 @@ import type { Version } from './version.js';
 
 // The positions in these lists are stored, so only append.
 const CHECK_KINDS = ['version', 'absent', 'present'] as const;
-const WRITE_KINDS = ['put', 'delete', 'increment', 'touch', 'put_keep_ttl'] as const;
+const WRITE_KINDS = ['put', 'delete', 'increment', 'touch', 'put_keep_ttl', 'put_expires_at'] as const;
 /** A verdict starts with 0 for a success, or with the position of its reason plus one. */
 const REASONS = [
   'check',
@@ -78,10 +79,12 @@ const decodeCheck = (from: ByteReader): TxnCheck => {
 };
 
 const encodeWrite = (write: TxnWrite, to: ByteWriter): void => {
-  to.u8(WRITE_KINDS.indexOf(keepsTtl(write) ? 'put_keep_ttl' : write.kind));
+  const expiresAtMs = absoluteExpiryOf(write);
+  if (expiresAtMs !== undefined) to.u8(WRITE_KINDS.indexOf('put_expires_at'));
+  else to.u8(WRITE_KINDS.indexOf(keepsTtl(write) ? 'put_keep_ttl' : write.kind));
   to.blob(write.key);
   if (write.kind === 'delete') return;
-  if (!keepsTtl(write)) to.varint(write.ttlMs);
+  if (!keepsTtl(write)) to.varint(expiresAtMs ?? write.ttlMs);
   if (write.kind === 'put') to.blob(write.value);
   else if (write.kind === 'increment') {
     const { by, min, max } = write;
@@ -97,6 +100,7 @@ const decodeWrite = (from: ByteReader): TxnWrite => {
   const key = from.blob();
   if (kind === 'delete') return { kind, key };
   if (kind === 'put_keep_ttl') return { kind: 'put', key, value: from.blob(), ttlMs: 0, keepTtl: true };
+  if (kind === 'put_expires_at') return { kind: 'put', key, expiresAtMs: from.varint(), value: from.blob(), ttlMs: 0 };
   const ttlMs = from.varint();
   if (kind === 'touch') return { kind, key, ttlMs };
   if (kind === 'put') return { kind, key, value: from.blob(), ttlMs };

@@ -107,6 +107,22 @@ export const isTxnError = (verdict: TxnVerdict): verdict is TxnError =>
 export const keepsTtl = (write: { readonly kind: string; readonly keepTtl?: boolean }): boolean =>
   write.keepTtl === true;
 
+/** The absolute expiry of a put that has one. It needs feature level 16. */
+export const absoluteExpiryOf = (write: {
+  readonly kind: string;
+  readonly expiresAtMs?: number | undefined;
+}): number | undefined => write.expiresAtMs;
+
+export const hasAbsoluteExpiry = ({ writes }: Txn): boolean =>
+  writes.some((write) => absoluteExpiryOf(write) !== undefined);
+
+/**
+ * What a write has done. A put whose absolute expiry had passed is a delete, and has a delete's result. Stored with that
+ * expiry, its key could be behind the expiry horizon already, and so would never get an event (docs/rules.md, 16).
+ */
+export const appliedKindOf = (write: Pick<TxnWrite, 'kind'>, result: TxnWriteResult): TxnWrite['kind'] =>
+  absoluteExpiryOf(write) !== undefined && result.expiresAtMs === 0 ? 'delete' : write.kind;
+
 export const hasTouch = ({ writes }: Txn): boolean => writes.some(({ kind }) => kind === 'touch');
 
 /** The put of a transaction that only checks that a key is absent, and puts it with a TTL. */
@@ -154,7 +170,7 @@ export const forEachLookup = (txn: Txn, visit: (key: Uint8Array, needsValue: boo
   for (const { key } of txn.checks) visit(key, false);
   for (const write of txn.writes) {
     if (write.kind !== 'put') visit(write.key, write.kind !== 'delete');
-    else if (write.keepTtl) visit(write.key, false);
+    else if (write.keepTtl || write.expiresAtMs !== undefined) visit(write.key, false);
   }
   for (const key of txn.reads) visit(key, true);
 };

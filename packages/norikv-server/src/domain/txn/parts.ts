@@ -5,7 +5,16 @@ import type { GroupId } from '../cluster/groups.js';
 import { counterText } from '../kv/counter.js';
 import { withPresenceChecks } from '../kv/keep-ttl.js';
 import { NO_VALUE } from '../kv/read.js';
-import type { Txn, TxnCheck, TxnError, TxnFailure, TxnSuccess, TxnVerdict, TxnWrite } from '../kv/txn.js';
+import {
+  appliedKindOf,
+  type Txn,
+  type TxnCheck,
+  type TxnError,
+  type TxnFailure,
+  type TxnSuccess,
+  type TxnVerdict,
+  type TxnWrite,
+} from '../kv/txn.js';
 import type { Change } from '../watch/change.js';
 import type { PartResult, TxnLayout, Vote } from './step.js';
 
@@ -135,9 +144,10 @@ export const changesOfPart = (
 ): Change[] => {
   const changes: Change[] = [];
   for (const [at, write] of writes.entries()) {
-    const { kind, key } = write;
+    const { key } = write;
+    const kind = appliedKindOf(write, success.writes[at]!);
     const { version, deleted, value, expiresAtMs } = success.writes[at]!;
-    if (write.kind === 'put') changes.push({ kind: 'put', key, value: write.value, version, expiresAtMs });
+    if (kind === 'put' && write.kind === 'put') changes.push({ kind, key, value: write.value, version, expiresAtMs });
     else if (kind === 'increment') changes.push({ kind: 'put', key, value: counterText(value), version, expiresAtMs });
     else if (kind === 'touch' || deleted) {
       changes.push({ kind, key, value: touched?.get(write) ?? NO_VALUE, version, expiresAtMs });

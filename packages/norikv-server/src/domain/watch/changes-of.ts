@@ -1,7 +1,7 @@
 // Derives the changes of an applied entry from its requests and its effect record (docs/formats/effect-record.md).
 import { keyText } from '../codec/byte-text.js';
 import type { Command } from '../kv/command.js';
-import { keepsTtl } from '../kv/txn.js';
+import { absoluteExpiryOf, keepsTtl } from '../kv/txn.js';
 import type { Version } from '../kv/version.js';
 import type { DecideStep } from '../txn/step.js';
 import type { Change } from './change.js';
@@ -42,11 +42,12 @@ export const changesOf = (entry: LoggedEntry, record: EffectRecord | undefined):
       if ((record !== undefined && isSkipped(record, position)) || superseded?.has(i)) continue;
       const write = writes[i]!;
       const { key } = write;
-      if (write.kind === 'put' && !keepsTtl(write)) {
-        const expiresAtMs = write.ttlMs > 0 ? timeMs + write.ttlMs : 0;
-        changes.push({ kind: 'put', key, value: write.value, version, expiresAtMs });
-      } else if (write.kind === 'delete') {
+      const absoluteMs = absoluteExpiryOf(write);
+      if (write.kind === 'delete' || (absoluteMs !== undefined && absoluteMs <= timeMs)) {
         changes.push({ kind: 'delete', key, value: NO_VALUE, version, expiresAtMs: 0 });
+      } else if (write.kind === 'put' && !keepsTtl(write)) {
+        const expiresAtMs = absoluteMs ?? (write.ttlMs > 0 ? timeMs + write.ttlMs : 0);
+        changes.push({ kind: 'put', key, value: write.value, version, expiresAtMs });
       } else {
         const computed = record?.computed[computedCount++];
         if (computed === undefined) throw new RangeError('the effect record lacks an increment or a touch');

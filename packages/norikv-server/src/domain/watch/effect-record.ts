@@ -7,7 +7,7 @@ import type { Outcome } from '../dedup/outcome.js';
 import type { Command } from '../kv/command.js';
 import { counterText } from '../kv/counter.js';
 import type { WriteOperation } from '../kv/operation.js';
-import { keepsTtl, type TxnWrite } from '../kv/txn.js';
+import { absoluteExpiryOf, appliedKindOf, keepsTtl, type TxnWrite } from '../kv/txn.js';
 import { type Change, decodeChange, decodeParts, encodeChange, encodeParts } from './change.js';
 
 /** The effect of an increment, a touch or a put that keeps the expiry, which depends on the key's earlier state. */
@@ -77,8 +77,8 @@ export const effectRecordOf = (
         if (outcome.existed[j] === false) skipped.push(position);
         continue;
       }
-      const { kind } = writes[j]!;
       const result = outcome?.verdict?.ok ? outcome.verdict.writes[j] : undefined;
+      const kind = result && appliedKindOf(writes[j]!, result);
       if (result === undefined || (kind === 'delete' && !result.deleted)) skipped.push(position);
       else if (kind === 'increment' || kind === 'touch' || keepsTtl(writes[j]!)) {
         const value = kind === 'increment' ? counterText(result.value) : NO_BYTES;
@@ -91,7 +91,7 @@ export const effectRecordOf = (
     return { timeMs, skipped: bitmapOf(skipped), computed, ...lists };
   }
   if (expired !== undefined) return { timeMs, skipped: bitmapOf(skipped), computed, expired };
-  const needsTime = timeMs !== entryTimeMs && commands.some(hasPutWithTtl);
+  const needsTime = timeMs !== entryTimeMs && commands.some(hasPutWithExpiry);
   if (skipped.length === 0 && computed.length === 0 && !needsTime) return undefined;
   return { timeMs, skipped: bitmapOf(skipped), computed };
 };
@@ -105,8 +105,8 @@ const areAllWritten = (outcomes: readonly (Outcome | undefined)[]): boolean => {
   return true;
 };
 
-const hasPutWithTtl = (command: Command): boolean =>
-  writesOf(command).some((write) => write.kind === 'put' && write.ttlMs > 0);
+const hasPutWithExpiry = (command: Command): boolean =>
+  writesOf(command).some((write) => write.kind === 'put' && (write.ttlMs > 0 || absoluteExpiryOf(write) !== undefined));
 
 /** @param positions ascending */
 const bitmapOf = (positions: readonly number[]): Uint8Array => {

@@ -19,7 +19,7 @@ const PARSERS = {
 };
 const VALUES = {
   ...{ key: 'a', keyBase64: 'YQ==', value: 'b', valueBase64: 'Yg', ttlMs: 5, keepTtl: true, by: 1, min: 0, max: 9 },
-  ...{ ifAbsent: true, ifVersion: '1.2', consistency: 'stale_ok', maxStalenessMs: 5 },
+  ...{ expiresAtMs: 5, ifAbsent: true, ifVersion: '1.2', consistency: 'stale_ok', maxStalenessMs: 5 },
   ...{ prefix: 'a', prefixBase64: 'YQ', start: 'a', startBase64: 'YQ', end: 'b', endBase64: 'Yg' },
   ...{ version: '1.2', absent: true, present: true },
 };

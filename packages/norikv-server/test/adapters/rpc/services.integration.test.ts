@@ -508,9 +508,10 @@ describe('a Connect client', () => {
       const responses = createClient(Meta, transport).watchCluster({}, { signal: controller.signal });
       const { value } = await responses[Symbol.asyncIterator]().next();
       controller.abort();
-      return value;
+      return { ...value, timeMs: value.timeMs > 0n };
     };
     const json = await firstResponse(false);
+    expect(json.timeMs).toBe(true);
     expect(json.view.shardCount).toBe(4);
     expect([await firstResponse(true), await firstResponse(true)]).toEqual([json, json]);
   });

@@ -4,6 +4,7 @@
 import type { Clock } from 'nori-io';
 import { LIMITS } from 'norikv-protocol';
 import { compareKeys, encodeToken, NO_TOKEN, pageLimit, rangeOf } from '../../../src/core/scan/scan-range.js';
+import { FEATURE_LEVEL } from '../../../src/domain/cluster/features.js';
 import type { TxnRead, TxnResult, TxnWrite, TxnWriteResult } from '../../../src/domain/kv/txn.js';
 import { NodeError } from '../../../src/domain/node-error.js';
 import type { WatchQuery } from '../../../src/ports/change-feed.js';
@@ -275,6 +276,14 @@ export class MemoryNode implements KvNode {
       replicaCounts: [],
       replicas: [],
     };
+  }
+
+  timeMs(): number {
+    return this.#clock.now();
+  }
+
+  featureLevel(): number {
+    return FEATURE_LEVEL;
   }
 
   onClusterChange(listener: () => void): () => void {

@@ -17,7 +17,7 @@ const ROW = '{"key":"a","value":"1"}';
 
 const read = async (chunks: Iterable<Uint8Array>): Promise<ImportRow[]> => {
   const all: ImportRow[] = [];
-  for await (const rows of readRows(chunks, NOW_MS)) all.push(...rows);
+  for await (const rows of readRows(chunks)) all.push(...rows);
   return all;
 };
 
@@ -55,7 +55,7 @@ test('an export that is cut at any byte is refused, unless a part is asked for',
     expect(await outcomeOf([Buffer.from(text.slice(0, length))]), `${length}`).toEqual(expect.any(String));
   const part = [Buffer.from(text.slice(0, text.indexOf('\n')))];
   expect(await outcomeOf(part)).toContain('--partial');
-  expect((await Array.fromAsync(readRows(part, NOW_MS, { isPartial: true }))).flat()).toHaveLength(1);
+  expect((await Array.fromAsync(readRows(part, { isPartial: true }))).flat()).toHaveLength(1);
   expect(await read([Buffer.from(text + (await exported([])) + text)])).toHaveLength(6);
   expect(await read([Buffer.from(await exported([]))])).toEqual([]);
 });
@@ -247,7 +247,7 @@ test('an endless row is refused as soon as it exceeds the limit', async () => {
 });
 
 test('an array on one line yields rows before it ends', async () => {
-  const rows = readRows([Buffer.from(`[${ROW},${ROW},{"key"`), Buffer.from(':"b","value":""}]')], NOW_MS);
+  const rows = readRows([Buffer.from(`[${ROW},${ROW},{"key"`), Buffer.from(':"b","value":""}]')]);
   expect((await rows.next()).value).toHaveLength(2);
 });
 

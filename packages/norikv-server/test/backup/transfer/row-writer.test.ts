@@ -3,7 +3,6 @@ import { Rng, seedFromEnv, VirtualClock } from 'nori-testkit';
 import { expect, test } from 'vitest';
 import type { ImportRow } from '../../../src/backup/transfer/import-row.js';
 import { type PutTarget, RowWriter, type RowWriterOptions } from '../../../src/backup/transfer/row-writer.js';
-import { ttlProblem } from '../../../src/core/requests/validation.js';
 
 const seed = seedFromEnv();
 
@@ -93,22 +92,13 @@ test.each([
   expect(sent).toHaveLength(inFlightMax);
 });
 
-test('an expiry whose TTL would look like a Unix time is rounded up to whole years', async () => {
-  const clock = new VirtualClock();
-  const ttls: number[] = [];
-  const row = { key: 'k', value: '', expiresAtMs: clock.now() + Date.UTC(2027, 0, 5), line: 1 };
-  await run([row], clock, { put: async (_key, _value, { ttlMs }) => void ttls.push(ttlMs!) });
-  expect(ttls).toEqual([58 * 365 * 86_400_000]);
-  expect(ttlProblem(ttls[0]!)).toBeUndefined();
-});
-
-test('a retry shortens the TTL by the time that has passed', async () => {
+test('a retry has the same expiry', async () => {
   const clock = new VirtualClock();
   const expiresAtMs = clock.now() + 60_000;
   const expiries: number[] = [];
   await run([{ key: 'k', value: '', expiresAtMs, line: 1 }], clock, {
-    put: async (_key, _value, { ttlMs }) => {
-      if (expiries.push(clock.now() + ttlMs!) < 3) throw failure('UNAVAILABLE');
+    put: async (_key, _value, options) => {
+      if (expiries.push(options.expiresAtMs!) < 3) throw failure('UNAVAILABLE');
     },
   });
   expect(expiries).toEqual([expiresAtMs, expiresAtMs, expiresAtMs]);

@@ -47,11 +47,11 @@ export const backUp = async (name: string, ...options: string[]): Promise<void> 
 export const backupCount = async (name: string): Promise<number> =>
   (await (await Repository.open(await openDestination(join(dir, name)))).list()).length;
 
-type Choices = Partial<UndoChoices> & { from?: number; to?: number; isBack?: boolean };
+type Choices = Partial<UndoChoices> & { from?: number; to?: number; isBack?: boolean; isOfRelease080?: boolean };
 
 const journalOf = async (name: string) =>
   UndoJournal.open(
-    await openDestination(join(dir, `journal-${Buffer.from(name).toString('hex')}`)),
+    await openDestination(newDestination(join(dir, `journal-${Buffer.from(name).toString('hex')}`))),
     { keys: [], allowsPlaintext: true },
     crypto.randomUUID(),
   );
@@ -88,7 +88,8 @@ export const planOf = async (name: string, text: string, choices: Choices = {}, 
     },
   });
   let selection: Selection | undefined;
-  if (stored?.options === options) await work.resume(stored, isBack, forces);
+  if (stored?.options === options)
+    await work.resume(choices.isOfRelease080 ? { ...stored, hasExactExpiries: undefined } : stored, isBack, forces);
   else selection = await work.select({ clients, forces, includesLocks }, options);
   const { plan } = work;
   const left = [...plan.left];

@@ -244,3 +244,30 @@ describe('directed histories', () => {
     expect(await good.count({ prefix: 'twice:' })).toBe(LARGE_KEYS);
   });
 });
+
+describe('an undo of release 0.8.0, which shifts the expiries that it restores', () => {
+  const keys = ['shifted:k', ...Array.from({ length: 600 }, (_, at) => `killed:${at}`)];
+  const shift = (writes) => {
+    for (const write of writes) write.target = { ...write.target, expiresAtMs: write.target.expiresAtMs + 40 };
+  };
+
+  beforeAll(async () => {
+    await good.txn({ writes: keys.map((key) => ({ type: 'put', key, value: 'old', ttlMs: HOUR_MS })) });
+    await backUp('shifted');
+    await bad.put(keys[0], 'bad');
+    await bad.txn({ writes: keys.slice(1).map((key) => ({ type: 'put', key, value: 'bad' })) });
+    await backUp('shifted');
+  });
+
+  test('counts as done', async () => {
+    await (await planOf('shifted', 'shifted:')).apply(shift);
+    expect((await planOf('shifted', 'shifted:')).plan.counts).toMatchObject({ undone: 1, changed: 0 });
+  });
+
+  test('is finished after a gap', async () => {
+    await expect((await planOf('shifted', 'killed:')).apply(shift, interruptAfter(0))).rejects.toThrow('lost');
+    await backUp('shifted', '--full');
+    const { apply } = await planOf('shifted', 'killed:', { isOfRelease080: true });
+    expect(await apply()).toMatchObject({ restore: 100, undone: 500, torn: 0, left: [] });
+  });
+});

@@ -1,5 +1,5 @@
 // Entry formats 5, 6 and 8, applied state formats 7, 8 and 11, and effect record formats 3 and 4.
-// NORI_UPDATE_GOLDEN=cross-group, shared-locks or copies writes that golden file if it is missing.
+// NORI_UPDATE_GOLDEN=cross-group, shared-locks, copies or absolute-expiry writes that golden file if it is missing.
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { Rng, roundsFromEnv, seedFromEnv } from 'nori-testkit';
 import { expect, test } from 'vitest';
@@ -307,4 +307,26 @@ test.each([
     }
     expect(recode(once), `seed ${seed}`).toEqual(once);
   }
+});
+
+test('puts with an absolute expiry keep their bytes, and are deletes from that time on', () => {
+  const until = (key: string, afterMs: number) => ({ ...putOf(key, 'v'), expiresAtMs: TIME_MS + afterMs });
+  const writes = (n: number) => [until(`a ${n}`, 11), until(`old ${n}`, 10), until(`none ${n}`, 1)];
+  const commands = [
+    { identity: undefined, operations: [], txn: txnOf({ writes: writes(1) }) },
+    commandOf({ kind: 'prepare', attempt: REMOTE }, { writes: writes(2) }),
+  ];
+  const [entry] = goldenOf('absolute-expiry', { entry: entryOf(commands, TIME_MS) });
+  expect(decodeEntry({ group: GROUP, ...OLD }, entry).commands).toEqual(commands);
+  // After an election, the group's time can be later than the entry's.
+  const machine = new GroupStateMachine(GROUP, MULTI_SHARD_LIMITS);
+  apply(machine, entryOf([], TIME_MS + 10));
+  const changes = changesOf({ term: 3, index: 2, timeMs: TIME_MS, commands }, apply(machine, entry).record);
+  const [part] = machine.txns.parts.values();
+  expect([...changes, ...part.writes].map(({ kind, key, expiresAtMs }) => [kind, text(key), expiresAtMs])).toEqual([
+    ['put', 'a 1', TIME_MS + 11],
+    ['delete', 'old 1', 0],
+    ['put', 'a 2', TIME_MS + 11],
+    ['delete', 'old 2', 0],
+  ]);
 });

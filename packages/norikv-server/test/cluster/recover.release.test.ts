@@ -23,6 +23,7 @@ import { directoryWith, nodeFiles, ROOT_TOKEN, recordedLog } from '../adapters/s
 import { RecordingStore } from '../backup/repository/archive.js';
 import { newDestination, norikv } from '../cli/norikv.js';
 import { idOf, KEY_A, KEY_B } from '../encryption-keys.js';
+import type { Credentials } from './https-fetch.js';
 import { withInit } from './init-request.js';
 
 const TIMEOUT_MS = 120_000;
@@ -31,7 +32,11 @@ const KEYS = Array.from({ length: 100 }, (_, i) => `shop:${i}`);
 const WAIT = { timeoutMs: 45_000, intervalMs: 100 };
 
 /** Nodes db1, db2 and so on. Each keeps its addresses and flags, whichever data directory it starts with. */
-const planNodes = async (count: number, flagsOf: (id: string) => Record<string, string> = () => ({})) => {
+const planNodes = async (
+  count: number,
+  flagsOf: (id: string) => Record<string, string> = () => ({}),
+  credentials?: Credentials,
+) => {
   const dir = directoryWith({});
   const ids = Array.from({ length: count }, (_, i) => `db${i + 1}`);
   const ports = await freePorts(3 * count);
@@ -53,7 +58,7 @@ const planNodes = async (count: number, flagsOf: (id: string) => Record<string, 
     for (const id of stopped) running.delete(id);
   };
   onTestFinished(() => stop(...running.keys()), TIMEOUT_MS);
-  await withInit(address('db1', 0), Promise.all(ids.map((id) => start(id))));
+  await withInit(address('db1', 0), Promise.all(ids.map((id) => start(id))), credentials);
   const http = (id: string): string => running.get(id)!.httpAddress;
   return { dir, endpoints: ids.map((id) => address(id, 0)), http, lines, start, stop };
 };
@@ -81,7 +86,10 @@ test('two of three nodes are lost, and a running client follows to the restored 
   for (const nodeId of ['db1', 'db2', 'db3']) {
     certsDirs.set(nodeId, directoryWith({ ...(await nodeFiles(ca, { nodeId })), 'gossip.key': gossipKey }));
   }
-  const { dir, endpoints, lines, start, stop } = await planNodes(3, (id) => ({ 'certs-dir': certsDirs.get(id)! }));
+  const { dir, endpoints, lines, start, stop } = await planNodes(3, (id) => ({ 'certs-dir': certsDirs.get(id)! }), {
+    tls: { ca: ca.cert },
+    token: ROOT_TOKEN,
+  });
   const env = { NORIKV_ENDPOINTS: endpoints.join(), NORIKV_CERTS_DIR: certsDirs.get('db1')!, NORIKV_TOKEN: ROOT_TOKEN };
   const run = (...args: string[]) => norikv(args, { env });
   const added = await run('user', 'add', 'shop', '--write', 'shop:');

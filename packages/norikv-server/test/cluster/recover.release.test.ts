@@ -23,7 +23,7 @@ import { directoryWith, nodeFiles, ROOT_TOKEN, recordedLog } from '../adapters/s
 import { RecordingStore } from '../backup/repository/archive.js';
 import { newDestination, norikv } from '../cli/norikv.js';
 import { idOf, KEY_A, KEY_B } from '../encryption-keys.js';
-import type { Credentials } from './https-fetch.js';
+import type { Credentials as RootCredentials } from './https-fetch.js';
 import { withInit } from './init-request.js';
 
 const TIMEOUT_MS = 120_000;
@@ -35,7 +35,7 @@ const WAIT = { timeoutMs: 45_000, intervalMs: 100 };
 const planNodes = async (
   count: number,
   flagsOf: (id: string) => Record<string, string> = () => ({}),
-  credentials?: Credentials,
+  credentials?: RootCredentials,
 ) => {
   const dir = directoryWith({});
   const ids = Array.from({ length: count }, (_, i) => `db${i + 1}`);

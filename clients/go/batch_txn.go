@@ -17,14 +17,15 @@ func KeepTTL() PutOption {
 
 const keepNeedsKey = "KeepTTL needs an existing key; create it with a TTL"
 
-func keepsTTL(r row) bool { return r.keepsTTL }
+// isTxnPut reports whether the row is a put that a frame has no columns for.
+func isTxnPut(r row) bool { return r.keepsTTL || r.newExpiryMs > 0 }
 
-// needsTxn reports whether the rows are more than an atomic batch of a frame can hold: one shard, and no KeepTTL.
+// needsTxn reports whether the rows are more than an atomic batch of a frame can hold: plain writes of one shard.
 func needsTxn(rows []row) bool {
-	return slices.ContainsFunc(rows, func(r row) bool { return r.keepsTTL || hashTagOf(r.key) != hashTagOf(rows[0].key) })
+	return slices.ContainsFunc(rows, func(r row) bool { return isTxnPut(r) || hashTagOf(r.key) != hashTagOf(rows[0].key) })
 }
 
-func (c *Client) putKeepingTTL(ctx context.Context, put row) (Version, error) {
+func (c *Client) putAsTxn(ctx context.Context, put row) (Version, error) {
 	results, err := c.writeAsTxn(ctx, []row{put})
 	if err != nil {
 		return Version{}, err
@@ -57,8 +58,8 @@ func (c *Client) writeAsTxn(ctx context.Context, rows []row) ([]Result, error) {
 		}
 	}
 	if count := len(checks) + len(replaced) + len(last.list); count > txnOperationsMax {
-		return nil, invalid("The batch has %d writes and conditions; the limit with several hash tags or KeepTTL is %d",
-			count, txnOperationsMax)
+		return nil, invalid("The batch has %d writes and conditions; "+
+			"the limit with several hash tags, KeepTTL or ExpiresAt is %d", count, txnOperationsMax)
 	}
 	result, err := c.Txn(ctx).If(checks...).Get(replaced...).Then(last.list...).commit()
 	if err != nil {

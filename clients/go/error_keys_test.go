@@ -19,7 +19,7 @@ func TestErrorsHaveTheirKeyButQuoteNoKeyOrValue(t *testing.T) {
 			decode(`secret`, new(any)), decode(`{"secret": 777777}`, new(map[string]int8)),
 			decode(`"secret"`, new(time.Time)), PutJSON(key, json.RawMessage("secret")).err,
 			failure(db.Get(ctx, key)), failure(db.Lock(ctx, key, LockValue(make([]byte, valueBytesMax+1)))),
-			failure(db.Batch(ctx, Delete("a"), Put(key, nil))), failure(NewKeyFormat("a", KeyText).Parse(key)),
+			failure(db.Batch(ctx, Delete("a"), Put(key, make([]byte, valueBytesMax+1)))), failure(NewKeyFormat("a", KeyText).Parse(key)),
 			db.Transact(ctx, func(tx *Tx) error { tx.Delete(key); return tx.Touch(key, time.Hour) }),
 		} {
 			if keyOf(err) != key {

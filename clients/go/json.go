@@ -45,8 +45,8 @@ func (e Entry) decode(target any) error {
 }
 
 // PutJSON is like [Put], but encodes the value with [encoding/json.Marshal]. It refuses what that would lose: NaN,
-// invalid UTF-8, and a struct with content but without exported fields. It also refuses nil, a nil pointer or map,
-// and a []byte; to store null or encoded JSON, pass an [encoding/json.RawMessage].
+// invalid UTF-8, and a struct with content but without exported fields. It also refuses a []byte; to store
+// encoded JSON, pass an [encoding/json.RawMessage].
 func PutJSON(key string, value any, options ...PutOption) Operation {
 	encoded, err := encodeJSON(value)
 	put := putOf(key, encoded, options)
@@ -91,13 +91,11 @@ func (s *Snapshot) GetJSON(ctx context.Context, key string, target any) error {
 // GetJSON is like [Client.GetJSON]. If an earlier run had the same target, it first restores what the target held
 // then, also if the key is absent. The map entries and fields of that run would otherwise survive. Unexported fields
 // and those tagged "-" stay as they are.
-//
-// A value that cannot be decoded fails the run. To handle one, use [Tx.Get] and [Entry.DecodeJSON].
 func (tx *Tx) GetJSON(key string, target any) error {
 	_ = tx.use(func() error { tx.runs.targets.rewind(target); return nil })
 	entry, err := tx.Get(key)
 	if err != nil {
 		return err
 	}
-	return tx.failIfRefused(entry.decode(target))
+	return entry.decode(target)
 }

@@ -163,17 +163,12 @@ func encodeJSON(value any) ([]byte, error) {
 	case Entry, *Entry:
 		return nil, errors.New("$ is an Entry; pass its Value to Put")
 	}
-	raw, isRaw := value.(json.RawMessage)
-	v := reflect.ValueOf(value)
-	if value == nil || (v.Kind() == reflect.Pointer || v.Kind() == reflect.Map) && v.IsNil() || isRaw && raw == nil {
-		return nil, errors.New(`$ is nil; to store null, pass json.RawMessage("null")`)
-	}
 	text, err := json.Marshal(value)
 	// A struct without exported fields leaves {} in the text, and invalid UTF-8 leaves U+FFFD.
 	if err == nil && !bytes.Contains(text, []byte("{}")) && !bytes.Contains(text, []byte("\ufffd")) {
 		return text, nil
 	}
-	switch loss := findLoss(v, visits{}); {
+	switch loss := findLoss(reflect.ValueOf(value), visits{}); {
 	case loss == "" && err == nil:
 		return text, nil
 	case loss == "":

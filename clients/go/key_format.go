@@ -196,7 +196,6 @@ func (f KeyFormat) Range(bounds KeyBounds, values ...any) (Range, error) {
 			return Range{}, invalid("A tag has no order, so it takes no bounds; pass it as a value, or use KeyText")
 		}
 		keys.Start, keys.End = prefix+"{", prefix+"|"
-		keys.lowest = keys.Start
 		return keys, nil
 	}
 	from, to := cmp.Or(bounds.From, keyPartLimits[part][0]), cmp.Or(bounds.To, keyPartLimits[part][1])
@@ -206,18 +205,12 @@ func (f KeyFormat) Range(bounds KeyBounds, values ...any) (Range, error) {
 	if bounds.Before != nil {
 		var encoded string
 		encoded, err = part.encode(bounds.Before)
-		// Equal bounds select nothing, although the lower one continues after the value.
-		if keys.End = prefix + encoded; strings.HasPrefix(keys.Start, keys.End) {
-			keys.Start = keys.End
-		}
+		keys.End = prefix + encoded
 	} else if to != nil {
 		_, keys.End, err = f.spanOf(values, to)
 	}
 	if err != nil {
 		return Range{}, err
-	}
-	if bounds.From == nil {
-		keys.lowest = keys.Start
 	}
 	return keys, nil
 }

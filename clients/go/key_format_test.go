@@ -13,12 +13,12 @@ func TestARangeHasBothBoundsOfItsType(t *testing.T) {
 		{must(orders.Range(KeyBounds{From: 5})), {Prefix: "o:", Start: five, End: highest + "\x00"}},
 		{must(orders.Range(KeyBounds{Before: 5})), {Prefix: "o:", Start: "o:-0992800745259009", End: five}},
 		{must(lines.Range(KeyBounds{From: 5, To: 5})), {Prefix: "o:", Start: five + ":line:", End: five + ":line;"}},
-		{must(lines.Range(KeyBounds{From: 5, Before: 5})), {Prefix: "o:", Start: five, End: five}},
+		{must(lines.Range(KeyBounds{From: 5, Before: 5})), {Prefix: "o:", Start: five + ":line:", End: five}},
 		{must(lines.Range(KeyBounds{}, 5)), {Prefix: five + ":line:", Start: five + ":line:!"}},
 		{must(NewKeyFormat("t", KeyTag).Range(KeyBounds{})), {Prefix: "t:", Start: "t:{", End: "t:|"}},
 		{must(NewKeyFormat(KeyText).Range(KeyBounds{})), {Start: "!", isOpen: true}},
 	} {
-		if each[0].lowest = ""; each[0] != each[1] || each[0].check() != nil {
+		if each[0] != each[1] || each[0].check() != nil {
 			t.Errorf("range %d is %#v: %v", i, each[0], each[0].check())
 		}
 	}

@@ -58,7 +58,7 @@ type Result struct {
 	Err error
 }
 
-// Put writes a value and returns its version. It refuses nil; an empty value is []byte{}.
+// Put writes a value and returns its version. A nil value is an empty one.
 func (c *Client) Put(ctx context.Context, key string, value []byte, options ...PutOption) (Version, error) {
 	if err := c.checkCaller(ctx); err != nil {
 		return Version{}, err
@@ -67,8 +67,8 @@ func (c *Client) Put(ctx context.Context, key string, value []byte, options ...P
 }
 
 func (c *Client) put(ctx context.Context, put Operation) (Version, error) {
-	if put.err == nil && put.row.keepsTTL {
-		return c.putKeepingTTL(ctx, put.row)
+	if put.err == nil && isTxnPut(put.row) {
+		return c.putAsTxn(ctx, put.row)
 	}
 	result, err := c.write(ctx, put)
 	return result.Version, err
@@ -174,18 +174,20 @@ type Operation struct {
 	err      error
 }
 
-// Put returns a put for [Txn.Then], [Client.Batch] or [Client.WriteEach]. It refuses a nil value. It copies the
-// value, so the caller may reuse its buffer for the next put.
+// Put returns a put for [Txn.Then], [Client.Batch] or [Client.WriteEach]. It copies the value, so
+// the caller may reuse its buffer for the next put.
 func Put(key string, value []byte, options ...PutOption) Operation {
-	return putOf(key, slices.Clone(value), options)
+	if len(value) <= valueBytesMax {
+		value = slices.Clone(value)
+	}
+	return putOf(key, value, options)
 }
 
 // putOf is [Put] for a value that stays unchanged until the put has been sent.
 func putOf(key string, value []byte, options []PutOption) Operation {
 	put := Operation{row: row{kind: kindPut, key: key, value: value}, err: checkKey(key)}
 	if value == nil {
-		put.err = invalid("The value is nil, as after a failed lookup or a scan with KeysOnly, and was not written. " +
-			"For an empty value, pass []byte{}").withKeys(key)
+		put.row.value = []byte{}
 	} else if len(value) > valueBytesMax {
 		put.err = invalid("The value has %d bytes; the limit is %d", len(value), valueBytesMax).withKeys(key)
 	}
@@ -204,6 +206,9 @@ func putOf(key string, value []byte, options []PutOption) Operation {
 	}
 	if put.row.keepsTTL && put.row.hasTTLOption() {
 		put.err = invalid("TTL and KeepTTL are mutually exclusive")
+	}
+	if put.row.hasExpiry && (put.row.keepsTTL || put.row.hasTTLOption()) {
+		put.err = invalid("ExpiresAt, TTL and KeepTTL are mutually exclusive")
 	}
 	return put
 }
@@ -291,17 +296,17 @@ func (c *Client) WriteEach(ctx context.Context, operations ...Operation) ([]Resu
 	return results, first
 }
 
-// writeEach runs independent writes concurrently. Each put with KeepTTL is a transaction of its own.
+// writeEach runs independent writes concurrently. Each put with KeepTTL or ExpiresAt is a transaction of its own.
 func (c *Client) writeEach(ctx context.Context, rows []row) []Result {
 	results, plain := make([]Result, len(rows)), rows
-	if slices.ContainsFunc(rows, keepsTTL) {
-		plain = slices.DeleteFunc(slices.Clone(rows), keepsTTL)
+	if slices.ContainsFunc(rows, isTxnPut) {
+		plain = slices.DeleteFunc(slices.Clone(rows), isTxnPut)
 	}
 	var txns sync.WaitGroup
 	positions := make([]int, 0, len(plain))
 	for i := range rows {
-		if rows[i].keepsTTL {
-			txns.Go(func() { results[i].Version, results[i].Err = c.putKeepingTTL(ctx, rows[i]) })
+		if isTxnPut(rows[i]) {
+			txns.Go(func() { results[i].Version, results[i].Err = c.putAsTxn(ctx, rows[i]) })
 		} else {
 			positions = append(positions, i)
 		}
@@ -338,7 +343,10 @@ func (c *Client) runEach(ctx context.Context, rows []row, like operation) []oper
 func (c *Client) exchange(
 	ctx context.Context, kind byte, key string, demands demands, request, response proto.Message,
 ) error {
-	encoded, err := proto.Marshal(request)
+	if size := proto.Size(request); size > atomicBytesMax {
+		return invalid("The request has %d bytes; the limit is 2 MiB", size)
+	}
+	encoded, err := proto.MarshalOptions{UseCachedSize: true}.Marshal(request)
 	if err != nil {
 		return &Error{Code: ErrInternal, Message: "Cannot encode the request: " + err.Error()}
 	}

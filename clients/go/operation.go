@@ -34,8 +34,11 @@ type row struct {
 	ifAbsent   bool
 	hasVersion bool
 	// persists tells the option TTL(NoExpiry) from none.
-	persists  bool
-	ifVersion Version
+	persists bool
+	// hasExpiry marks the option ExpiresAt, and newExpiryMs is its time, or 0 for none.
+	hasExpiry   bool
+	newExpiryMs uint64
+	ifVersion   Version
 	// The result.
 	found       bool
 	payload     []byte

@@ -7,7 +7,7 @@ import (
 	"github.com/norikv/norikv/clients/go/norikvpb"
 )
 
-// PutOption is [TTL], [KeepTTL], [IfAbsent] or [IfVersion], or for an update [MaxAttempts],
+// PutOption is [TTL], [ExpiresAt], [KeepTTL], [IfAbsent] or [IfVersion], or for an update [MaxAttempts],
 // [Linearizable] or [Lease].
 type PutOption interface {
 	// The embedding lets TTL apply to increments.
@@ -38,24 +38,45 @@ func (o putOption) applyToPut(r *row) error { return o(r) }
 func (o putOption) applyToIncrement(increment *Operation) error { return o(&increment.row) }
 
 // TTL makes the key expire after ttl, which is at least 1ms, or never with [NoExpiry]. With an increment, it applies
-// only if that creates the key.
-//
-// A TTL below one second must be whole milliseconds, because a number without its unit, such as 3600000, is
-// nanoseconds.
+// only if that creates the key. It is rounded up to whole milliseconds.
 func TTL(ttl time.Duration) PutOption {
 	return putOption(func(r *row) error {
-		if ttl < time.Second && (ttl <= 0 || ttl%time.Millisecond != 0) {
-			return invalid("The time to live is %v; it must be at least 1ms, and whole milliseconds below 1s. "+
+		if ttl < time.Millisecond {
+			return invalid("The time to live is %v; it must be at least 1ms. "+
 				"Give a number its unit, as in 3600*time.Second", ttl)
 		}
 		var ttlMs uint64
 		if ttl != NoExpiry {
-			ttlMs = uint64(ttl.Milliseconds())
+			ttlMs = uint64((ttl - 1).Milliseconds()) + 1
 		}
 		if r.hasTTLOption() && r.ttlMs != ttlMs {
 			return invalid("TTL is given twice, with different values; pass only one")
 		}
 		r.persists, r.ttlMs = ttl == NoExpiry, ttlMs
+		return nil
+	})
+}
+
+// ExpiresAt makes the key of a put or an update expire at this time, by the cluster's clock. If the time has passed, the
+// put still replaces the old value, and the key is then absent. The zero time means no expiry, as it does in an [Entry].
+// It excludes [TTL] and [KeepTTL].
+func ExpiresAt(at time.Time) PutOption {
+	return putOption(func(r *row) error {
+		var ms uint64
+		switch rounded := at.Add(time.Millisecond - 1); {
+		case r.kind != kindPut:
+			return invalid("ExpiresAt applies only to a put or an update; use TTL")
+		case rounded.UTC().Year() > 9999:
+			return invalid("ExpiresAt is %v; it must be before the year 10000", at)
+		case rounded.After(time.UnixMilli(1)):
+			ms = uint64(rounded.UnixMilli())
+		case !at.IsZero():
+			ms = 1
+		}
+		if r.hasExpiry && r.newExpiryMs != ms {
+			return invalid("ExpiresAt is given twice, with different values; pass only one")
+		}
+		r.hasExpiry, r.newExpiryMs = true, ms
 		return nil
 	})
 }

@@ -2,7 +2,6 @@ package norikv
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"maps"
 	"reflect"
@@ -19,7 +18,8 @@ import (
 var (
 	wrongPutOptions = [][]PutOption{
 		{nil}, {IfVersion(Version{})}, {IfVersion(Version{1, 1}), IfVersion(Version{1, 2})},
-		{IfAbsent(), IfVersion(Version{1, 1})}, {TTL(0)}, {TTL(-time.Hour)}, {TTL(3600)}, {TTL(3_600_000)},
+		{IfAbsent(), IfVersion(Version{1, 1})}, {TTL(0)}, {TTL(-time.Hour)}, {TTL(3600)},
+		{ExpiresAt(time.Now()), TTL(time.Hour)}, {KeepTTL(), ExpiresAt(time.Time{})}, {ExpiresAt(time.Unix(1e12, 0))},
 		{TTL(time.Hour), KeepTTL()}, {TTL(NoExpiry), KeepTTL()}, {IfAbsent(), KeepTTL()}, {MaxAttempts(0)},
 		{Stale(0)}, {KeysOnly()}, {Lease(), Linearizable()}, {ReadOption(nil)},
 		{TTL(time.Hour), TTL(time.Minute)}, {TTL(NoExpiry), TTL(time.Hour)}, {TTL(time.Hour), TTL(NoExpiry)},
@@ -30,7 +30,7 @@ var (
 		[][]VersionOption{{{}}, {IfVersion(Version{1, 1}), IfVersion(Version{1, 2})}},
 		[][]IncrementOption{
 			{nil}, {IfAbsent()}, {IfVersion(Version{1, 1})}, {KeepTTL()}, {MaxAttempts(1)}, {TTL(3600)},
-			{Lease()}, {Min(1), Min(0)}, {Max(0), Max(1)},
+			{ExpiresAt(time.Now())}, {Lease()}, {Min(1), Min(0)}, {Max(0), Max(1)},
 		},
 		[][]ReadOption{
 			{nil}, {Stale(5)}, {Stale(0), Linearizable()}, {Lease(), Linearizable()}, {InSnapshot(), NoSnapshot()},
@@ -41,22 +41,20 @@ var (
 		[][]Operation{
 			{{}}, {Put("a", []byte{}, IfVersion(Version{}))}, {Delete("a", IfVersion(Version{}))},
 			{PutJSON("a", 1, MaxAttempts(1))}, {Increment("a", 1, IfAbsent())}, {Touch("a", 0)},
-			{Put("a", nil)}, {PutJSON("a", nil)}, {PutJSON("a", (*int)(nil))}, {PutJSON("a", []byte("1"))},
-			{PutJSON("a", map[string]int(nil))},
-			{PutJSON("a", json.RawMessage(nil))}, {PutJSON("a", Entry{})}, {PutJSON("a", &Entry{})},
+			{PutJSON("a", []byte("1"))}, {PutJSON("a", Entry{})}, {PutJSON("a", &Entry{})},
 		},
 		[]Check{{}, HasVersion("a", Version{}), Absent(""), Present("")},
 		[][]Check{{{}}, {HasVersion("a", Version{})}},
 		[]Range{
-			{}, {Limit: 1, Reverse: true}, {All: true, Prefix: "a"}, {Prefix: "day:", Start: "2"},
-			{Prefix: "day:", End: "2"}, {Start: "b", End: "a", Reverse: true}, {Start: "a"}, {End: "a"},
-			{After: "a"}, {Start: "a", After: "a", End: "b"}, {Prefix: "day:", After: "2"},
+			{}, {Limit: 1, Reverse: true}, {Prefix: "day:", Start: "2"},
+			{Prefix: "day:", End: "2"}, {Start: "a"}, {End: "a"},
+			{After: "a"}, {Prefix: "day:", After: "2"},
 		},
-		[][]byte{nil},
+		[][]byte{make([]byte, valueBytesMax+1)},
 		[]WatchRequest{{}, {Prefixes: []string{"a", ""}}, {Keys: []string{""}}, {All: true, Keys: []string{"a"}}},
 		[][]string{{"a", ""}},
 		[]string{""},
-		[]time.Duration{0, -time.Hour, 3600, 3_600_000},
+		[]time.Duration{0, -time.Hour, 3600},
 	)
 	validArguments = byType(
 		[]string{"a"}, [][]string{{"a"}}, []time.Duration{time.Hour}, []Range{{Prefix: "a"}},
@@ -242,4 +240,35 @@ func TestPutCopiesItsValue(t *testing.T) {
 	if string(put.row.value) != "first" {
 		t.Errorf("the put has the value %q", put.row.value)
 	}
+}
+
+func TestAPutIsNotRefusedForItsData(t *testing.T) {
+	for i, each := range [][2]Operation{
+		{Put("a", nil), Put("a", []byte{})},
+		{PutJSON("a", map[string]int(nil)), Put("a", []byte("null"))},
+		{Put("a", nil, TTL(1500*time.Microsecond)), Put("a", nil, TTL(2*time.Millisecond))},
+		{Put("a", nil, ExpiresAt(time.UnixMicro(1001))), Put("a", nil, ExpiresAt(time.UnixMilli(2)))},
+		{Put("a", nil, ExpiresAt(time.Unix(-1, 0))), Put("a", nil, ExpiresAt(time.UnixMilli(1)))},
+	} {
+		if each[0].err != nil || !reflect.DeepEqual(each[0], each[1]) {
+			t.Errorf("put %d is %+v", i, each[0])
+		}
+	}
+	if put := Put("a", nil, ExpiresAt(Entry{}.ExpiresAt)); put.err != nil || isTxnPut(put.row) {
+		t.Errorf("the zero time gives %+v", put)
+	}
+}
+
+func TestAnOversizedTransactionStopsAtTheLimit(t *testing.T) {
+	simulate(t, oneNode, func(w *network) {
+		value, puts := make([]byte, valueBytesMax), 0
+		err := w.connect().Transact(w.Context(), func(tx *Tx) error {
+			for ; puts < 1000 && tx.Put(strings.Repeat("k", puts+1), value) == nil; puts++ {
+			}
+			return nil
+		})
+		if !errors.Is(err, ErrInvalidArgument) || puts != 1 {
+			w.Errorf("%d puts, and %v", puts, err)
+		}
+	})
 }

@@ -26,7 +26,7 @@ type Range struct {
 	Prefix string
 	// Start is the inclusive lower bound. Empty means unbounded.
 	Start string
-	// After is the exclusive lower bound. It excludes a Start that the caller has given.
+	// After is the exclusive lower bound. Beside Start, the narrower applies.
 	After string
 	// End is the exclusive upper bound. Empty means unbounded.
 	End string
@@ -34,40 +34,29 @@ type Range struct {
 	Limit int
 	// Reverse scans in descending order.
 	Reverse bool
-	// All selects all keys within the bounds, if there are any. It excludes Prefix.
+	// All lets the Prefix be empty, which selects all keys within the bounds, if there are any.
 	All bool
 
 	// isOpen marks the range of a key format that has no prefix, and takes a bound from its type. It may hold the keys
 	// of other formats, so it can be read but not deleted.
 	isOpen bool
-	// lowest is the Start that a key format has taken from its type. After may narrow it.
-	lowest string
 }
 
 func (r Range) check() error {
 	const lacksPrefix = "%s lacks the prefix. A bound is a whole key: put the prefix before it"
-	low := "Start"
-	if r.After != "" {
-		if r.Start != "" {
-			return invalid("Start and After are mutually exclusive")
-		}
-		low, r.Start = "After", r.After
-	}
-	switch longest := max(len(r.Prefix), len(r.Start), len(r.End)); {
+	switch longest := max(len(r.Prefix), len(r.Start), len(r.After), len(r.End)); {
 	case r.Limit < 0:
 		return invalid("The limit is %d; it must be positive, or 0 for none", r.Limit)
 	case longest > keyBytesMax:
 		return invalid("A bound has %d bytes; the limit is %d", longest, keyBytesMax)
-	case r.Prefix == "" && (r.Start == "" || r.End == "") && !r.All && !r.isOpen:
+	case r.Prefix == "" && (r.Start+r.After == "" || r.End == "") && !r.All && !r.isOpen:
 		return invalid("The range has an empty prefix and lacks a bound. To select all keys, or to leave an end open, set All")
-	case r.All && r.Prefix != "":
-		return invalid("All and Prefix are mutually exclusive")
 	case r.Start != "" && !strings.HasPrefix(r.Start, r.Prefix):
-		return invalid(lacksPrefix, low)
+		return invalid(lacksPrefix, "Start")
+	case r.After != "" && !strings.HasPrefix(r.After, r.Prefix):
+		return invalid(lacksPrefix, "After")
 	case r.End != "" && !strings.HasPrefix(r.End, r.Prefix) && r.End != successorOf(r.Prefix):
 		return invalid(lacksPrefix, "End")
-	case r.End != "" && r.Start > r.End:
-		return invalid("%s is above End, which selects no key. The lower bound is %[1]s, also with Reverse", low)
 	}
 	return nil
 }
@@ -242,15 +231,13 @@ func newScan(r Range, options []ReadOption) (*scan, error) {
 	if err := read.applyReadOptions(options); err != nil {
 		return nil, err
 	}
-	if r.After != "" && r.Start == r.lowest {
-		if r.After < r.Start && strings.HasPrefix(r.After, r.Prefix) {
-			r.After = ""
-		} else {
-			r.Start = ""
-		}
-	}
 	if err := r.check(); err != nil {
 		return nil, err
+	}
+	if r.After < r.Start {
+		r.After = ""
+	} else {
+		r.Start = ""
 	}
 	request := &norikvpb.ScanRequest{
 		Prefix:         []byte(r.Prefix),

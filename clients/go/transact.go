@@ -229,6 +229,8 @@ type Tx struct {
 	pages  []coveredPage
 	checks []Check
 	writes keyed[Operation]
+	// valueBytes is the size of the values in writes.
+	valueBytes int
 	// touched has the keys whose touch or KeepTTL another write has replaced. They must still exist at the commit.
 	touched []string
 	// isWrittenSinceCheck has the checked keys, and whether a put, delete or increment follows the latest check.

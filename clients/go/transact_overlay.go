@@ -78,6 +78,8 @@ func (o *overlay) change(entry *norikvpb.ScanEntry, write row) {
 	if o.request.WithExpiry && !write.keepsTTL {
 		if entry.ExpiresAtMs = nil; write.ttlMs > 0 {
 			entry.ExpiresAtMs = new(o.nowMs + write.ttlMs)
+		} else if write.newExpiryMs > 0 {
+			entry.ExpiresAtMs = new(write.newExpiryMs)
 		}
 	}
 }

@@ -178,7 +178,6 @@ func TestAnIgnoredInvalidReadOrWriteFailsTheTransaction(t *testing.T) {
 			func(tx *Tx) { tx.Get("") },
 			func(tx *Tx) { tx.GetWithExpiry("") },
 			func(tx *Tx) { tx.Increment("a", 1); tx.GetMany([]string{"a"}) },
-			func(tx *Tx) { tx.Put("a", []byte("{")); tx.GetJSON("a", new(any)) },
 			func(tx *Tx) { tx.Count(Range{Limit: -1}) },
 			func(tx *Tx) { tx.Page(Range{All: true}, "damaged") },
 			func(tx *Tx) {

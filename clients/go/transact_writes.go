@@ -9,8 +9,8 @@ import (
 	"github.com/norikv/norikv/clients/go/norikvpb"
 )
 
-// Put buffers a put of a copy of the value. The options are [TTL] and [KeepTTL]. If the key of a KeepTTL does
-// not exist, the transaction fails with [ErrVersionMismatch].
+// Put buffers a put of a copy of the value. The options are [TTL], [ExpiresAt] and [KeepTTL]. If the key of a
+// KeepTTL does not exist, the transaction fails with [ErrVersionMismatch].
 func (tx *Tx) Put(key string, value []byte, options ...PutOption) error {
 	return tx.write(Put(key, value, options...))
 }
@@ -102,6 +102,9 @@ func (tx *Tx) buffer(write Operation) error {
 	if _, isChecked := tx.isWrittenSinceCheck[key]; isChecked && write.row.kind != kindTouch {
 		tx.isWrittenSinceCheck[key] = true
 	}
+	if tx.valueBytes += len(merged.row.value) - len(first.row.value); tx.valueBytes > atomicBytesMax {
+		return invalid("The transaction has at least %d bytes; the limit is 2 MiB", tx.valueBytes)
+	}
 	tx.writes.set(key, merged)
 	return nil
 }
@@ -151,10 +154,11 @@ func mergeWrites(first, second Operation) (Operation, bool) {
 	case second.row.kind == kindIncrement || first.min != nil || first.max != nil:
 		return first, false
 	case second.row.kind == kindTouch:
-		first.row.ttlMs, first.row.keepsTTL = second.row.ttlMs, false
+		first.row.ttlMs, first.row.newExpiryMs, first.row.keepsTTL = second.row.ttlMs, 0, false
 		return first, kind == kindPut || kind == kindTouch
 	case second.row.keepsTTL:
-		second.row.ttlMs, second.row.keepsTTL = first.row.ttlMs, first.row.keepsTTL
+		second.row.ttlMs, second.row.newExpiryMs = first.row.ttlMs, first.row.newExpiryMs
+		second.row.keepsTTL = first.row.keepsTTL
 		return second, kind != kindIncrement
 	}
 	return second, true

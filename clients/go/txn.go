@@ -177,6 +177,8 @@ func (o *Operation) encode(message *norikvpb.TxnWrite) error {
 		message.Kind = norikvpb.TxnWrite_KIND_PUT
 		if o.row.keepsTTL {
 			message.Kind = norikvpb.TxnWrite_KIND_PUT_KEEP_TTL
+		} else if o.row.newExpiryMs > 0 {
+			message.Kind, message.ExpiresAtMs = norikvpb.TxnWrite_KIND_PUT_EXPIRES_AT, o.row.newExpiryMs
 		}
 	case kindDelete:
 		message.Kind = norikvpb.TxnWrite_KIND_DELETE

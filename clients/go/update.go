@@ -29,10 +29,10 @@ var (
 // [ErrOutcomeUnknown]. A call of this client on the goroutine of change is an [ErrInvalidArgument], unless its context
 // is from [Outside].
 //
-// If change returns an error, Update writes nothing and returns that error unchanged. A nil value is an
-// [ErrInvalidArgument]; return []byte{} for an empty one. The options are [TTL], [KeepTTL], [MaxAttempts],
-// [Linearizable] and [Lease]. The key keeps its expiry, unless TTL replaces it, or removes it with [NoExpiry]. current
-// has the key's expiry, but the returned entry does not.
+// If change returns an error, Update writes nothing and returns that error unchanged. A nil value is an empty one; to
+// write nothing, return [KeepKey]. The options are [TTL], [ExpiresAt], [KeepTTL], [MaxAttempts], [Linearizable] and
+// [Lease]. The key keeps its expiry, unless TTL or ExpiresAt replaces it, or TTL removes it with [NoExpiry]. current has
+// the key's expiry, but the returned entry does not.
 //
 // After [KeepKey], Update returns current. After [DeleteKey], it returns the zero Entry.
 func (c *Client) Update(
@@ -91,13 +91,10 @@ func (c *Client) Update(
 			_, err = c.write(ctx, Delete(key, IfVersion(current.Version)))
 		case outcome != nil:
 			return Entry{}, outcome
-		case value == nil:
-			return Entry{}, invalid("The function of Update returned nil. %s. Return []byte{} for an empty value, "+
-				"or norikv.KeepKey or norikv.DeleteKey as the error", runs.outcome()).withKeys(key)
 		default:
 			put := Put(key, value, putOptions...)
 			put.row.ifAbsent, put.row.hasVersion, put.row.ifVersion = !found, found, current.Version
-			put.row.keepsTTL = found && !template.row.hasTTLOption()
+			put.row.keepsTTL = found && !template.row.hasTTLOption() && !template.row.hasExpiry
 			stored = Entry{Key: key, Value: value}
 			stored.Version, err = c.put(ctx, put)
 		}

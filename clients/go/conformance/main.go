@@ -27,6 +27,7 @@ type request struct {
 	Keys        [][]byte  `json:"keys"`
 	Value       []byte    `json:"value"`
 	TTLMs       *float64  `json:"ttlMs"`
+	ExpiresAtMs *float64  `json:"expiresAtMs"`
 	KeepTTL     *bool     `json:"keepTtl"`
 	IfAbsent    bool      `json:"ifAbsent"`
 	IfVersion   *string   `json:"ifVersion"`
@@ -151,9 +152,12 @@ func (r request) forPut() ([]norikv.PutOption, error) {
 		}
 		options = append(options, norikv.TTL(ttl))
 	}
+	if r.ExpiresAtMs != nil {
+		options = append(options, norikv.ExpiresAt(time.UnixMicro(int64(*r.ExpiresAtMs*1000))))
+	}
 	if r.KeepTTL != nil && *r.KeepTTL {
 		options = append(options, norikv.KeepTTL())
-	} else if r.KeepTTL != nil && r.TTLMs == nil {
+	} else if r.KeepTTL != nil && r.TTLMs == nil && r.ExpiresAtMs == nil {
 		options = append(options, norikv.TTL(norikv.NoExpiry))
 	}
 	if r.IfAbsent {

@@ -199,6 +199,9 @@ const (
 	// A put that keeps the key's expiry, and has no `ttl_ms`. An absent key is REASON_ABSENT. A node whose ClusterView
 	// has a `protocol_revision` below 2 rejects it with INVALID_ARGUMENT.
 	TxnWrite_KIND_PUT_KEEP_TTL TxnWrite_Kind = 5
+	// A put that expires at `expires_at_ms`, and has no `ttl_ms`. If that time has passed, the put still replaces the
+	// old value, and the key is then absent. It is rejected while a node of 0.8 or earlier is in the cluster.
+	TxnWrite_KIND_PUT_EXPIRES_AT TxnWrite_Kind = 6
 )
 
 // Enum value maps for TxnWrite_Kind.
@@ -210,14 +213,16 @@ var (
 		3: "KIND_INCREMENT",
 		4: "KIND_TOUCH",
 		5: "KIND_PUT_KEEP_TTL",
+		6: "KIND_PUT_EXPIRES_AT",
 	}
 	TxnWrite_Kind_value = map[string]int32{
-		"KIND_UNSPECIFIED":  0,
-		"KIND_PUT":          1,
-		"KIND_DELETE":       2,
-		"KIND_INCREMENT":    3,
-		"KIND_TOUCH":        4,
-		"KIND_PUT_KEEP_TTL": 5,
+		"KIND_UNSPECIFIED":    0,
+		"KIND_PUT":            1,
+		"KIND_DELETE":         2,
+		"KIND_INCREMENT":      3,
+		"KIND_TOUCH":          4,
+		"KIND_PUT_KEEP_TTL":   5,
+		"KIND_PUT_EXPIRES_AT": 6,
 	}
 )
 
@@ -1601,9 +1606,12 @@ type TxnWrite struct {
 	// key is absent; an existing key keeps its expiry.
 	TtlMs uint64 `protobuf:"varint,4,opt,name=ttl_ms,json=ttlMs,proto3" json:"ttl_ms,omitempty"`
 	// For an increment: the amount, and inclusive bounds for the result.
-	By            int64  `protobuf:"zigzag64,5,opt,name=by,proto3" json:"by,omitempty"`
-	Min           *int64 `protobuf:"zigzag64,6,opt,name=min,proto3,oneof" json:"min,omitempty"`
-	Max           *int64 `protobuf:"zigzag64,7,opt,name=max,proto3,oneof" json:"max,omitempty"`
+	By  int64  `protobuf:"zigzag64,5,opt,name=by,proto3" json:"by,omitempty"`
+	Min *int64 `protobuf:"zigzag64,6,opt,name=min,proto3,oneof" json:"min,omitempty"`
+	Max *int64 `protobuf:"zigzag64,7,opt,name=max,proto3,oneof" json:"max,omitempty"`
+	// For KIND_PUT_EXPIRES_AT: Unix milliseconds of cluster time, from 1 to 253,402,300,799,999 (the end of the year
+	// 9999). A client sends 1 for any earlier time.
+	ExpiresAtMs   uint64 `protobuf:"varint,8,opt,name=expires_at_ms,json=expiresAtMs,proto3" json:"expires_at_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1683,6 +1691,13 @@ func (x *TxnWrite) GetMin() int64 {
 func (x *TxnWrite) GetMax() int64 {
 	if x != nil && x.Max != nil {
 		return *x.Max
+	}
+	return 0
+}
+
+func (x *TxnWrite) GetExpiresAtMs() uint64 {
+	if x != nil {
+		return x.ExpiresAtMs
 	}
 	return 0
 }
@@ -2712,7 +2727,7 @@ const file_norikv_v1_kv_proto_rawDesc = "" +
 	"\x10KIND_UNSPECIFIED\x10\x00\x12\x10\n" +
 	"\fKIND_VERSION\x10\x01\x12\x0f\n" +
 	"\vKIND_ABSENT\x10\x02\x12\x10\n" +
-	"\fKIND_PRESENT\x10\x03\"\xbd\x02\n" +
+	"\fKIND_PRESENT\x10\x03\"\xfb\x02\n" +
 	"\bTxnWrite\x12,\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x18.norikv.v1.TxnWrite.KindR\x04kind\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\fR\x03key\x12\x14\n" +
@@ -2720,7 +2735,8 @@ const file_norikv_v1_kv_proto_rawDesc = "" +
 	"\x06ttl_ms\x18\x04 \x01(\x04R\x05ttlMs\x12\x0e\n" +
 	"\x02by\x18\x05 \x01(\x12R\x02by\x12\x15\n" +
 	"\x03min\x18\x06 \x01(\x12H\x00R\x03min\x88\x01\x01\x12\x15\n" +
-	"\x03max\x18\a \x01(\x12H\x01R\x03max\x88\x01\x01\"v\n" +
+	"\x03max\x18\a \x01(\x12H\x01R\x03max\x88\x01\x01\x12\"\n" +
+	"\rexpires_at_ms\x18\b \x01(\x04R\vexpiresAtMs\"\x8f\x01\n" +
 	"\x04Kind\x12\x14\n" +
 	"\x10KIND_UNSPECIFIED\x10\x00\x12\f\n" +
 	"\bKIND_PUT\x10\x01\x12\x0f\n" +
@@ -2728,7 +2744,8 @@ const file_norikv_v1_kv_proto_rawDesc = "" +
 	"\x0eKIND_INCREMENT\x10\x03\x12\x0e\n" +
 	"\n" +
 	"KIND_TOUCH\x10\x04\x12\x15\n" +
-	"\x11KIND_PUT_KEEP_TTL\x10\x05B\x06\n" +
+	"\x11KIND_PUT_KEEP_TTL\x10\x05\x12\x17\n" +
+	"\x13KIND_PUT_EXPIRES_AT\x10\x06B\x06\n" +
 	"\x04_minB\x06\n" +
 	"\x04_max\"\xb3\x01\n" +
 	"\vTxnResponse\x12/\n" +

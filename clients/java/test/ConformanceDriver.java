@@ -32,6 +32,7 @@ import java.io.StringWriter;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Path;
 import java.time.Duration;
+import java.time.Instant;
 import java.util.ArrayList;
 import java.util.Base64;
 import java.util.List;
@@ -73,6 +74,10 @@ final class ConformanceDriver {
     return Base64.getEncoder().encodeToString(bytes);
   }
 
+  static Instant expiryOf(JsonObject request) {
+    return Instant.ofEpochMilli((long) Math.ceil(request.get("expiresAtMs").getAsDouble()));
+  }
+
   static Put putJson(JsonObject request) {
     return Put.of(text(request.get("key")), request.get("json"), JSON);
   }
@@ -86,6 +91,7 @@ final class ConformanceDriver {
     }
     Put put = request.has("json") ? putJson(request) : Put.of(key, bytes(request.get("value")));
     if (request.has("ttlMs")) put = put.ttl(Duration.ofMillis(request.get("ttlMs").getAsLong()));
+    if (request.has("expiresAtMs")) put = put.expiresAt(expiryOf(request));
     if (isSet(request, "keepTtl")) put = put.keepTtl();
     if (isSet(request, "ifAbsent")) put = put.ifAbsent();
     return ifVersion == null ? put : put.ifVersion(ifVersion);
@@ -109,6 +115,7 @@ final class ConformanceDriver {
       long count = found.map(entry -> Long.parseLong(entry.value())).orElse(0L);
       return Long.toString(count + 1).getBytes(StandardCharsets.UTF_8);
     });
+    if (request.has("expiresAtMs")) update = update.expiresAt(expiryOf(request));
     if (request.has("keepTtl")) update = isSet(request, "keepTtl") ? update.keepTtl() : update.persist();
     return request.has("ttlMs") ? update.ttl(Duration.ofMillis(request.get("ttlMs").getAsLong())) : update;
   }

@@ -128,6 +128,7 @@ final class CoordinationRequests {
     return switch (text(kindField)) {
       case "put" -> {
         Put put = Put.of(bytes("key"), bytes("value"));
+        if (has("expiresAtMs")) put = put.expiresAt(ConformanceDriver.expiryOf(request));
         if (isSet("keepTtl")) put = put.keepTtl();
         yield has("ttlMs") ? put.ttl(millis("ttlMs")) : put;
       }

@@ -39,12 +39,12 @@ final class RefusalTest {
       Map.entry(NoriSnapshot.class, "get! getAsync! getAll"),
       Map.entry(NoriTransaction.class, "get! getWithExpiry! getAll put! delete! increment! touch! write check"),
       Map.entry(Scan.class, "prefix! from after before range"),
-      Map.entry(Watch.class, "key keys! prefix! prefixes! after! progressInterval"),
-      Map.entry(Put.class, "of ttl ifVersion"),
+      Map.entry(Watch.class, "key keys prefix! prefixes after! progressInterval"),
+      Map.entry(Put.class, "of ttl expiresAt ifVersion"),
       Map.entry(Delete.class, "of ifVersion"),
       Map.entry(Touch.class, "of persist ifVersion"),
       Map.entry(Increment.class, "of ttl"),
-      Map.entry(Update.class, "of ofBytes ttl"),
+      Map.entry(Update.class, "of ofBytes ttl expiresAt"),
       Map.entry(Check.class, "version absent present"),
       Map.entry(Txn.class, "check read write"),
       Map.entry(LockRequest.class, "of ttl value timeout"));
@@ -56,7 +56,7 @@ final class RefusalTest {
   private static Object valid(Class<?> type) {
     Function<Object, Object> function = found -> "1";
     return Map.of(String.class, "a", byte[].class, new byte[1], Duration.class, Duration.ofHours(1), Version.class,
-        VERSION, Function.class, function, Object.class, "1", ValueCodec.class,
+        VERSION, Instant.class, Instant.EPOCH, Function.class, function, Object.class, "1", ValueCodec.class,
         ValueCodec.<String>of(text -> text, text -> text)).get(type);
   }
 
@@ -139,9 +139,13 @@ final class RefusalTest {
           () -> db.transactVoid(tx -> tx.write(touch)),
           () -> db.scan().prefix("tenant:").prefix("user:").count(),
           () -> db.scan().prefix("day:").after("2").iterator(),
-          () -> db.scan().from("").before("b").iterator(),
-          () -> db.scan().after(new byte[0]).count(),
-          () -> db.scan().before("").page(),
+          () -> db.deleteRange(db.scan().from("").before("b")),
+          () -> db.deleteRange(db.scan().prefix("a").before("")),
+          () -> db.watch().keys(List.of()).prefixes(List.of()).open(),
+          () -> db.put(PUT.expiresAt(Instant.EPOCH).keepTtl()),
+          () -> db.put(PUT.expiresAt(Instant.MAX)),
+          () -> db.txn(Txn.create().write(PUT.expiresAt(Instant.EPOCH).ttl(Duration.ofDays(1)))),
+          () -> db.transactVoid(tx -> List.of("a", "b", "c").forEach(key -> tx.put(key, new byte[1 << 20]))),
           () -> db.transactVoid(tx -> tx.scan().snapshot(false).count()),
           () -> db.put(Put.of("a", entry, anything)),
           () -> db.put(Put.of("a", java.util.Optional.of(entry), anything)),

@@ -116,14 +116,14 @@ final class TransactTest {
     }
   }
 
-  static void aReturnedWriteOrExceptionIsRefused(ScriptedNode node) {
+  static void aReturnedWriteOrExceptionIsAResult(ScriptedNode node) {
     node.onRow = TransactTest::serve;
     try (NoriClient db = builder(node).connect()) {
       for (Object result : List.of(Delete.of("key"), List.of(Put.of("key", "")), Txn.create(), new Exception())) {
-        says(fails(Code.INVALID_ARGUMENT, db.transactAsync(tx -> {
+        check(db.transactWithVersions(tx -> {
           tx.put("debit", "");
           return result;
-        })), "returned (a write|an exception).*nothing was written");
+        }).version("debit").isPresent(), "the transaction commits");
       }
     }
   }
@@ -147,7 +147,7 @@ final class TransactTest {
     }
   }
 
-  static void aRefusalOnAnotherThreadPreventsTheCommit(ScriptedNode node) {
+  static void theFunctionMayHandleARefusalOnAnyThread(ScriptedNode node) {
     node.onRow = TransactTest::serve;
     ValueCodec<String> broken = ValueCodec.of(value -> null, text -> null);
     List<Consumer<NoriTransaction>> refused = List.of(tx -> tx.get("hits"), tx -> tx.getAll(List.of("hits")),
@@ -155,11 +155,11 @@ final class TransactTest {
         tx -> tx.put("credit", "", broken), tx -> tx.put("", ""));
     try (NoriClient db = builder(node).connect()) {
       for (var use : refused) {
-        says(fails(Code.INVALID_ARGUMENT, () -> db.transactVoid(tx -> {
+        check(db.transactWithVersions(tx -> {
           tx.increment("hits");
           tx.put("debit", "");
-          inThread(() -> use.accept(tx)).exceptionally(lost -> null).join();
-        })), "another thread, so nothing was written");
+          return inThread(() -> use.accept(tx)).handle((result, failure) -> failure != null).join();
+        }).version("debit").isPresent(), "the function may handle it on another thread");
         check(db.transactWithVersions(tx -> {
           tx.increment("hits");
           tx.put("debit", "");

@@ -93,6 +93,8 @@ def fork_upgraded() -> None:
             db.get("busy")
         return streams[0]
 
+    # A thread that has asked for the interpreter's lock would not exist in the child, which would wait for it for ever.
+    sys.setswitchinterval(1000)
     db = connect()
     stream = upgraded_stream()
     if (child := ctypes.PyDLL(None).fork()) == 0:

@@ -222,8 +222,6 @@ class TransactTest(ViewsTest):
             tx.delete(self.a)
 
         self.assertRaisesRegex(TypeError, "cannot await", self.db.transact, coroutine)
-        self.assertRaisesRegex(TypeError, "returned a write", self.db.transact, lambda tx: [norikv.Delete(self.a)])
-        self.assertRaisesRegex(TypeError, "returned an exception", self.db.transact, lambda tx: KeyError())
         self.assertRaisesRegex(TypeError, "generator", self.db.transact, lambda tx: tx.scan())
         self.assertRaisesRegex(InvalidArgumentError, "after its", self.db.transact(lambda tx: tx).get, self.a)
 
@@ -324,16 +322,24 @@ class UnfinishedTest(ViewsTest):
             self.assertRaisesRegex(kind, pattern, self.run_async, lambda db: db.transact(run))
         self.assertEqual(self.values(), [1, 1, 1])
 
-    def test_a_read_that_was_never_awaited_prevents_the_commit(self) -> None:
-        async def forgetful(tx: norikv.AsyncTransaction) -> None:
-            if tx.get(self.key):
-                tx.delete(self.b)
-
+    def test_a_returned_coroutine_prevents_the_commit(self) -> None:
         async def returns_coroutines(tx: norikv.AsyncTransaction) -> Any:
-            return [forgetful(tx)]
+            return [tx.get(self.b)]
 
-        self.assert_refused(r"never awaited tx.get\(", forgetful)
         self.assert_refused("returned a coroutine", returns_coroutines)
+
+    def test_reads_that_are_not_needed_and_a_returned_exception_allow_the_commit(self) -> None:
+        async def follow(tx: norikv.AsyncTransaction) -> None:
+            await tx.get(f"{self.key}:{await tx.get_json(self.b)}")
+
+        async def login(tx: norikv.AsyncTransaction) -> Exception:
+            tx.increment(self.a)
+            tasks.extend(map(asyncio.create_task, (tx.get(self.a), tx.count(prefix=self.key), follow(tx))))
+            return KeyError()
+
+        tasks: list[Any] = []
+        self.assertIsInstance(self.run_async(lambda db: db.transact(login)), KeyError)
+        self.assertEqual(self.values(), [2, 1, 1])
 
     def test_the_result_of_a_touch_is_true(self) -> None:
         async def renew(tx: norikv.AsyncTransaction) -> None:
@@ -345,19 +351,23 @@ class UnfinishedTest(ViewsTest):
         self.assertEqual(self.values(), [1, 1, 1])
 
     def test_a_failed_or_unfinished_task_prevents_the_commit(self) -> None:
-        async def refused(tx: norikv.AsyncTransaction) -> None:
+        async def debit(tx: norikv.AsyncTransaction) -> None:
             tx.increment(self.b)
-            await asyncio.wait([asyncio.create_task(tx.get(self.b))])
+            await tx.get(self.b)
+
+        async def refused(tx: norikv.AsyncTransaction) -> None:
+            await asyncio.wait([asyncio.create_task(debit(tx))])
 
         async def credit(tx: norikv.AsyncTransaction) -> None:
             tx.delete(self.b)
-            await asyncio.sleep(HOUR)
+            await asyncio.sleep(0.01)
+            tx.delete(self.c)
 
         async def unfinished(tx: norikv.AsyncTransaction) -> None:
             await asyncio.wait([asyncio.create_task(credit(tx))], timeout=0)
 
         self.assert_refused("Read first", refused)
-        self.assert_refused("before one of its tasks", unfinished)
+        self.assert_refused("after its transaction ended", unfinished)
 
     def test_a_caught_read_and_cancelled_or_returned_tasks_allow_the_commit(self) -> None:
         async def add(tx: norikv.AsyncTransaction, key: str) -> None:
@@ -437,11 +447,10 @@ class ClientTest(ViewsTest):
 
         self.assertEqual(self.db.update_json(self.a, delete_if_one).json(), [2])
 
-    def test_an_update_refuses_a_scalar_in_place_of_an_object(self) -> None:
-        self.db.put_json(self.a, {"n": 1})
-        with self.assertRaisesRegex(norikv.InvalidArgumentError, "whole value"):
-            self.db.update_json(self.a, lambda record: record.pop("n"))
-        self.assertEqual(self.db.get_json(self.a), {"n": 1})
+    def test_an_update_may_replace_an_object_with_a_scalar(self) -> None:
+        self.db.put_json(self.a, {"percent": 10})
+        self.db.update_json(self.a, lambda _: False)
+        self.assertIs(self.db.get_json(self.a), False)
 
 
 if __name__ == "__main__":

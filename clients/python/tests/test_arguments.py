@@ -132,9 +132,9 @@ class OptionsTest(unittest.TestCase):
         wrong: Any
         for wrong, hint in (
             (lambda: db.put("a", "1", ttl_ms=5), "Did you mean 'ttl'"),
-            (lambda: db.put("a", "1", nx=True), "'nx'. The options are ttl, keep_ttl, if_absent"),
+            (lambda: db.put("a", "1", nx=True), "'nx'. The options are ttl, expires_at, keep_ttl, if_absent"),
             (lambda: db.delete("a", ifVersion="1.1"), "Did you mean 'if_version'"),
-            (lambda: db.put("a", "1", 60), "by keyword. The options are ttl, keep_ttl"),
+            (lambda: db.put("a", "1", 60), "by keyword. The options are ttl, expires_at, keep_ttl"),
             (lambda: put("a", "1", {"ttl": 60}), "by keyword"),
             (lambda: db.put("a", 1), r"use str\(value\)$"),
         ):

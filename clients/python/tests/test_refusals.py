@@ -2,13 +2,16 @@
 
 import asyncio
 import inspect
+import math
 import unittest
 from collections.abc import Callable, Iterator
+from datetime import UTC, datetime
 from typing import Any
 
 from fake_node import FakeNode
 
 import norikv
+from norikv._changes import watch_request
 from norikv._snapshots import SnapshotView, _Lifetime
 
 # The required arguments of each call, by its name.
@@ -41,7 +44,17 @@ ABSENT: dict[str, list[Any]] = {
 }
 OTHER_PARAMETERS = {
     *("self", "value", "default", "function", "operations", "reads", "writes", "by", "all", "cursor"),
-    *("ttl", "keep_ttl", "timeout", "consistency", "max_staleness", "max_attempts", "progress_interval", "limit"),
+    *(
+        "ttl",
+        "expires_at",
+        "keep_ttl",
+        "timeout",
+        "consistency",
+        "max_staleness",
+        "max_attempts",
+        "progress_interval",
+        "limit",
+    ),
     *("reverse", "keys_only", "snapshot", "with_expiry", "with_versions", "initial", "partial"),
     *("endpoints", "connect_timeout", "tls", "token", "cluster_id", "lazy", "pipeline_upgrade"),
     *("pending_operations_max", "pending_bytes_max", "ca", "ca_file", "server_name"),
@@ -90,6 +103,8 @@ class RefusalsTest(unittest.TestCase):
         for parameter in parameters:
             with self.subTest(call=call, misspelt=parameter), self.assertRaisesRegex(TypeError, f"'{parameter}'[?]"):
                 await finish(call, {**required, f"{parameter}_": None})
+            if parameter in ("start", "start_after", "end") and name != "delete_range":
+                continue
             for value in ABSENT.get(parameter, []) + ([[]] if (name, parameter) == ("watch", "keys") else []):
                 refused = (norikv.InvalidArgumentError, TypeError)
                 with self.subTest(call=call, **{parameter: value}), self.assertRaises(refused):
@@ -121,6 +136,31 @@ class RefusalsTest(unittest.TestCase):
             for entry in (norikv.Entry(b"k", b"1", version), norikv.CounterEntry(1, version, None)):
                 with self.assertRaisesRegex(norikv.InvalidArgumentError, "is an entry"):
                     db.put_json("k", entry)
+
+    def test_an_option_may_be_unset_beside_one_that_restricts_the_call(self) -> None:
+        version = norikv.Version(1, 2)
+        self.assertTrue(norikv.Put("a", "", if_version=None, if_absent=True).if_absent)
+        self.assertEqual(norikv.Put("a", "", if_version=version, if_absent=None).if_version, version)
+        self.assertRaises(norikv.InvalidArgumentError, norikv.Put, "a", "", if_version=None, if_absent=False)
+        self.assertEqual(watch_request(None, keys=[], prefix="a").prefixes, [b"a"])
+        unbounded = norikv.Increment("a", min=-math.inf, max=math.inf)
+        self.assertEqual((unbounded.min, unbounded.max), (None, None))
+
+    def test_an_expiry_is_unix_seconds_or_a_datetime_with_a_zone(self) -> None:
+        for given, ms in ((1_800_000_000.123, 1_800_000_000_123), (datetime.fromtimestamp(2, UTC), 2000), (-5, 1)):
+            self.assertEqual(norikv.Put("a", "", expires_at=given).expires_at_ms, ms)
+        self.assertRaises(TypeError, norikv.Put, "a", "", expires_at=datetime.now())
+        for options in ({"expires_at": 1.8e12}, {"expires_at": math.nan}, {"expires_at": 1, "ttl": 1}):
+            self.assertRaises(norikv.InvalidArgumentError, norikv.Put, "a", "", **options)
+
+    def test_an_oversized_transaction_is_refused_before_it_is_encoded(self) -> None:
+        value = bytes(2**20)
+        with norikv.Client(self.node.address, timeout=60, connect_timeout=60) as db:
+            for call in (
+                lambda: db.txn(writes=[norikv.Put(str(at), value) for at in range(1000)]),
+                lambda: db.transact(lambda tx: [tx.put(str(at), value) for at in range(1000)]),
+            ):
+                self.assertRaisesRegex(norikv.InvalidArgumentError, "has at least", call)
 
     def test_no_call_sends_anything(self) -> None:
         with norikv.Client(self.node.address, timeout=60, connect_timeout=60) as db:

@@ -42,6 +42,7 @@ from ._types import (
     KeyEntry,
     Page,
     Seconds,
+    UnixTime,
     UpdateAction,
     Version,
     VersionLike,
@@ -153,19 +154,31 @@ class AsyncClient(Core):
         value: Bytes,
         *,
         ttl: Seconds | None = None,
+        expires_at: UnixTime | None = None,
         keep_ttl: bool = False,
         if_absent: bool = False,
-        if_version: VersionLike = OMITTED,
+        if_version: VersionLike | None = OMITTED,
         timeout: Seconds | None = None,
     ) -> Version:
         """Writes a value and returns its version. With ``ttl``, the key expires after that many seconds.
 
-        With ``keep_ttl``, the key must exist, and keeps its expiry. With neither, the key no longer expires.
+        With ``expires_at``, it expires at that time, even if that has passed. With ``keep_ttl``, the key must exist,
+        and keeps its expiry. With none of these, the key no longer expires.
 
         :raises ConditionError: the key exists (``if_absent``), is absent (``keep_ttl``), or lacks ``if_version``
         :raises OutcomeUnknownError: the write may or may not have been applied
         """
-        row = to_row(Put(key, value, ttl=ttl, keep_ttl=keep_ttl, if_absent=if_absent, if_version=if_version))
+        row = to_row(
+            Put(
+                key,
+                value,
+                ttl=ttl,
+                expires_at=expires_at,
+                keep_ttl=keep_ttl,
+                if_absent=if_absent,
+                if_version=if_version,
+            )
+        )
         version: Version = (await self._run(Call((row,), self._scope(timeout)))).result()
         return version
 
@@ -177,16 +190,27 @@ class AsyncClient(Core):
         value: object,
         *,
         ttl: Seconds | None = None,
+        expires_at: UnixTime | None = None,
         keep_ttl: bool = False,
         if_absent: bool = False,
-        if_version: VersionLike = OMITTED,
+        if_version: VersionLike | None = OMITTED,
         timeout: Seconds | None = None,
     ) -> Version:
         """Like :meth:`put`, but stores the value as JSON.
 
         :raises InvalidArgumentError: the value has a part without a JSON form, such as NaN or a set
         """
-        row = to_row(PutJson(key, value, ttl=ttl, keep_ttl=keep_ttl, if_absent=if_absent, if_version=if_version))
+        row = to_row(
+            PutJson(
+                key,
+                value,
+                ttl=ttl,
+                expires_at=expires_at,
+                keep_ttl=keep_ttl,
+                if_absent=if_absent,
+                if_version=if_version,
+            )
+        )
         version: Version = (await self._run(Call((row,), self._scope(timeout)))).result()
         return version
 
@@ -197,6 +221,7 @@ class AsyncClient(Core):
         function: Callable[[Entry | None], Bytes | Awaitable[Bytes]],
         *,
         ttl: Seconds | None = ...,
+        expires_at: UnixTime | None = ...,
         keep_ttl: bool = ...,
         max_attempts: int | None = ...,
         consistency: CurrentConsistency = ...,
@@ -210,6 +235,7 @@ class AsyncClient(Core):
         function: Callable[[Entry | None], Bytes | UpdateAction | Awaitable[Bytes | UpdateAction]],
         *,
         ttl: Seconds | None = ...,
+        expires_at: UnixTime | None = ...,
         keep_ttl: bool = ...,
         max_attempts: int | None = ...,
         consistency: CurrentConsistency = ...,
@@ -224,6 +250,7 @@ class AsyncClient(Core):
         function: Callable[[Entry | None], Bytes | UpdateAction | Awaitable[Bytes | UpdateAction]],
         *,
         ttl: Seconds | None = OMITTED,
+        expires_at: UnixTime | None = None,
         keep_ttl: bool = OMITTED,
         max_attempts: int | None = None,
         consistency: CurrentConsistency = "linearizable",
@@ -233,15 +260,15 @@ class AsyncClient(Core):
 
         ``function`` gets ``None`` if the key does not exist, and may be a coroutine function.
         It runs again if another writer has changed the key. An exception from it propagates, and nothing is written.
-        The key keeps its expiry, unless ``ttl`` replaces it, or ``ttl=None`` or ``keep_ttl=False`` removes it.
-        ``timeout`` covers all attempts.
+        The key keeps its expiry, unless ``ttl`` or ``expires_at`` replaces it, or ``ttl=None`` or ``keep_ttl=False``
+        removes it. ``timeout`` covers all attempts.
 
         ``function`` may return ``norikv.DELETE`` or ``norikv.KEEP``. The result is ``None`` if the key is then absent.
         Its calls of this client are refused, except in :meth:`outside`.
 
         :raises ConflictError: ``function`` has run ``max_attempts`` times, and the key has changed each time
         """
-        update = Update(self, key, function, ttl, keep_ttl, max_attempts, consistency, self._scope(timeout))
+        update = Update(self, key, function, ttl, expires_at, keep_ttl, max_attempts, consistency, self._scope(timeout))
         return await self._update(update, function)
 
     @guarded
@@ -252,6 +279,7 @@ class AsyncClient(Core):
         function: Callable[[Any], object],
         *,
         ttl: Seconds | None = OMITTED,
+        expires_at: UnixTime | None = None,
         keep_ttl: bool = OMITTED,
         max_attempts: int | None = None,
         consistency: CurrentConsistency = "linearizable",
@@ -259,7 +287,16 @@ class AsyncClient(Core):
     ) -> Entry | None:
         """Like :meth:`update`, but ``function`` gets the parsed value or ``None``, and its result is stored as JSON."""
         update = Update(
-            self, key, function, ttl, keep_ttl, max_attempts, consistency, self._scope(timeout), is_json=True
+            self,
+            key,
+            function,
+            ttl,
+            expires_at,
+            keep_ttl,
+            max_attempts,
+            consistency,
+            self._scope(timeout),
+            is_json=True,
         )
         return await self._update(update, function)
 

@@ -18,8 +18,6 @@ from ._tx_writes import TxWrites
 from ._types import Bytes, Entry, KeyEntry, Page, Seconds, decode_json
 from ._views import View
 
-_TASK_GRACE = 0.05  # asyncio only
-
 
 class _Client(Protocol):
     async def _drive[Result](self, plan: Plan[Result]) -> Result: ...
@@ -247,7 +245,7 @@ def _watched(read: Callable[..., Coroutine[Any, Any, Any]]) -> Any:  # asyncio o
     def call(tx: _WatchedTransaction, *args: Any, **kwargs: Any) -> Any:
         coroutine = read(tx, *args, **kwargs)
         if not tx._view.has_ended:
-            tx._reads.append(coroutine)
+            tx._reads.add(coroutine)
         tx._note_task()
         return coroutine
 
@@ -255,7 +253,7 @@ def _watched(read: Callable[..., Coroutine[Any, Any, Any]]) -> Any:  # asyncio o
 
 
 class _WatchedTransaction(AsyncTransaction):  # asyncio only
-    """Notes the coroutines and tasks that use it, so that a run with a forgotten ``await`` does not commit."""
+    """Notes the tasks that use it, so that the run does not commit without the writes of one, or after its failure."""
 
     get = _watched(AsyncTransaction.get)
     get_json = _watched(AsyncTransaction.get_json)
@@ -265,8 +263,8 @@ class _WatchedTransaction(AsyncTransaction):  # asyncio only
 
     def __init__(self, client: _Client, run: Run) -> None:
         super().__init__(client, run)
-        self._reads: list[Coroutine[Any, Any, Any]] = []
-        self._tasks: dict[asyncio.Future[Any], None] = {}
+        self._reads: set[Coroutine[Any, Any, Any]] = set()
+        self._tasks: dict[asyncio.Task[Any], None] = {}
         run.on_use = self._note_task
 
     def _note_task(self) -> None:
@@ -277,17 +275,14 @@ class _WatchedTransaction(AsyncTransaction):  # asyncio only
                 if (task := asyncio.current_task()) is not None:
                     self._tasks[task] = None
 
-    def _check_awaited(self) -> None:
-        """Fails the run if the function cannot have seen the outcome of a read or of a task."""
-        run = self._view
-        for read in self._reads:
-            if inspect.getcoroutinestate(read) == inspect.CORO_CREATED:
-                run.fail_unfinished(f"never awaited tx.{read.__name__}(…)", "Add await")  # type: ignore[attr-defined]
+    def _raise_unseen(self) -> None:
+        """Raises the exception of a task that nobody has awaited. A task that is only a read cannot have written."""
         for task in self._tasks:
-            if not task.done():
-                run.fail_unfinished("returned before one of its tasks that use tx", "Await or cancel that task")
-            elif run.failure is None and not task.cancelled() and is_unseen(task):
-                task.result()
+            if self._view.failure is None and task.done() and not task.cancelled() and is_unseen(task):
+                if task.get_coro() in self._reads:
+                    task.exception()
+                else:
+                    task.result()
 
 
 async def call_function(
@@ -323,9 +318,9 @@ async def call_function(
         await asyncio.gather(task, return_exceptions=True)
         raise
     result = task.result()
-    await client._drive(run.settle())
-    if not all(each.done() for each in tx._tasks):
-        # A task that was cancelled needs a moment to end.
-        await asyncio.wait(tx._tasks, timeout=min(_TASK_GRACE, transact.time_left()))
-    tx._check_awaited()
+    # The function's tasks may read on. A write fails the run.
+    while run.failure is None and (running := [each for each in tx._tasks if not each.done()]):
+        if (await asyncio.wait(running, timeout=transact.time_left()))[1]:
+            run.fail_unfinished("returned before one of its tasks that use tx", "Await or cancel that task")
+    tx._raise_unseen()
     return result

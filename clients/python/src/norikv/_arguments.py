@@ -2,7 +2,7 @@
 
 import math
 from collections.abc import Iterable, Mapping
-from datetime import timedelta
+from datetime import datetime, timedelta
 from typing import Any
 
 from ._errors import InvalidArgumentError
@@ -14,6 +14,7 @@ from ._types import (
     Deletion,
     Entry,
     Seconds,
+    UnixTime,
     Version,
     VersionLike,
     checked_version,
@@ -23,6 +24,7 @@ KEY_BYTES_MAX = 1024
 VALUE_BYTES_MAX = 1024 * 1024
 BATCH_BYTES_MAX = 2 * 1024 * 1024 - 256
 UINT32_MAX = 2**32 - 1
+_YEAR_10000 = 253_402_300_800
 
 
 LEASE = 1
@@ -108,6 +110,16 @@ def to_seconds(name: str, given: Seconds, longest_ms: int = UINT32_MAX) -> float
     raise InvalidArgumentError("INVALID_ARGUMENT", message)
 
 
+def to_timeout(name: str, given: Seconds) -> float:
+    """A longer timeout than the protocol allows, such as ``math.inf``, becomes its 49 days."""
+    seconds = given.total_seconds() if isinstance(given, timedelta) else given
+    return (
+        UINT32_MAX // 1000
+        if isinstance(seconds, (int, float)) and seconds > UINT32_MAX // 1000
+        else to_seconds(name, given)
+    )
+
+
 def to_ms(name: str, given: Seconds | None, longest_ms: int) -> int:
     return 0 if given is None else math.ceil(to_seconds(name, given, longest_ms) * 1000)
 
@@ -130,6 +142,23 @@ def to_keep_ttl(keep_ttl: bool, ttl: Seconds | None) -> bool:
     if to_flag("keep_ttl", keep_ttl) and ttl is not None:
         raise InvalidArgumentError("INVALID_ARGUMENT", "keep_ttl and ttl are mutually exclusive")
     return bool(keep_ttl)
+
+
+def to_expires_at(given: UnixTime | None, ttl: Seconds | None, keep_ttl: bool) -> int:
+    """Returns Unix milliseconds, or 0 for none. The protocol takes 1 for any earlier time."""
+    if given is None:
+        return 0
+    if ttl is not None or keep_ttl:
+        raise InvalidArgumentError("INVALID_ARGUMENT", "expires_at, ttl and keep_ttl are mutually exclusive")
+    seconds = given.timestamp() if isinstance(given, datetime) and given.utcoffset() is not None else given
+    if not isinstance(seconds, (int, float)) or isinstance(seconds, bool):
+        raise TypeError(f"expires_at must be Unix seconds or a datetime with a time zone, not {given!r}")
+    if -math.inf < seconds < _YEAR_10000:
+        # Rounding to the nearest restores the milliseconds of an entry's expires_at.
+        return min(max(1, round(seconds * 1000)), _YEAR_10000 * 1000 - 1)
+    raise InvalidArgumentError(
+        "INVALID_ARGUMENT", f"expires_at is {given}; it must be Unix seconds before the year 10000"
+    )
 
 
 def to_limit(name: str, given: int) -> int:

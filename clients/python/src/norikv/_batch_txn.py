@@ -1,4 +1,4 @@
-"""An atomic batch of a frame has one shard and no ``keep_ttl``. Any other runs as a transaction."""
+"""An atomic batch of a frame has plain writes of one shard. Any other runs as a transaction."""
 
 import copy
 import re
@@ -15,7 +15,7 @@ _HASH_TAG = re.compile(rb"[^{]*\{([^}]+)\}")
 
 def needs_txn(writes: Sequence[Put | Delete]) -> bool:
     tags = {tagged[1] if (tagged := _HASH_TAG.match(write.key)) else write.key for write in writes}
-    return len(tags) > 1 or any(isinstance(write, Put) and write.keep_ttl for write in writes)
+    return len(tags) > 1 or any(isinstance(write, Put) and write.needs_txn for write in writes)
 
 
 class BatchTxn(Txn):
@@ -32,7 +32,7 @@ class BatchTxn(Txn):
         # Only a read shows whether a delete that a put replaces would have found its key.
         replaced = [write.key for write in batch if isinstance(write, Delete) and isinstance(last[write.key], Put)]
         if (count := len(self._checks) + len(replaced) + len(last)) > TXN_OPERATIONS_MAX:
-            limit = f"the limit with several hash tags or keep_ttl is {TXN_OPERATIONS_MAX}"
+            limit = f"the limit with several hash tags, keep_ttl or expires_at is {TXN_OPERATIONS_MAX}"
             raise error("INVALID_ARGUMENT", f"The batch has {count} writes and conditions; {limit}")
         super().__init__(self._checks, replaced, map(_unconditional, last.values()))
 
@@ -61,7 +61,7 @@ def _unconditional(write: Put | Delete) -> Put | Delete:
     return bare
 
 
-class _PutKeepingTtl(BatchTxn):
+class _PutTxn(BatchTxn):
     """A transaction with the result and the errors of a put."""
 
     def read(self, found: bool, value: bytes, version: Version, expiry_ms: float) -> Any:
@@ -71,4 +71,4 @@ class _PutKeepingTtl(BatchTxn):
 
 def to_row(write: Put | Delete) -> Row:
     """Returns the row of a write that is sent by itself."""
-    return _PutKeepingTtl([write]) if isinstance(write, Put) and write.keep_ttl else write
+    return _PutTxn([write]) if isinstance(write, Put) and write.needs_txn else write

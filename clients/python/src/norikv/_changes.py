@@ -76,8 +76,12 @@ def watch_request(
     partial: bool = False,
 ) -> Any:
     """Checks the arguments of the client's ``watch``, and returns a ``WatchRequest``."""
-    keys = [to_key(each) for each in _selected("key", key, "keys", keys)]
-    prefixes = [to_prefix(each) for each in _selected("prefix", prefix, "prefixes", prefixes)]
+    given = {"key": key, "keys": keys, "prefix": prefix, "prefixes": prefixes}
+    keys = [to_key(each) for each in _selected(key, "keys", keys)]
+    prefixes = [to_prefix(each) for each in _selected(prefix, "prefixes", prefixes)]
+    for name, selector in () if keys or prefixes else given.items():
+        if selector is not OMITTED:
+            raise missing(name, selector, "To watch all keys, name no key and no prefix")
     if (count := len(keys) + len(prefixes)) > _RANGES_MAX:
         raise error("INVALID_ARGUMENT", f"The watch has {count} keys and prefixes; the limit is {_RANGES_MAX}")
     if cursor is not None and not isinstance(cursor, str):
@@ -100,14 +104,9 @@ def watch_request(
     )
 
 
-def _selected(name: str, one: Bytes, plural: str, several: Iterable[Bytes]) -> list[Bytes]:
-    remedy = "To watch all keys, name no key and no prefix"
-    if one is None:
-        raise missing(name, one, remedy)
+def _selected(one: Bytes, plural: str, several: Iterable[Bytes]) -> list[Bytes]:
     listed = [] if several is OMITTED or several is None else to_list(plural, several)
-    if several is not OMITTED and not listed:
-        raise missing(plural, several, remedy)
-    return listed if one is OMITTED else [*listed, one]
+    return listed if one is OMITTED or one is None else [*listed, one]
 
 
 def read_batch(response: Any) -> WatchBatch:

@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from contextlib import AbstractContextManager
 from typing import Any
 
-from ._arguments import to_flag, to_limit, to_seconds
+from ._arguments import to_flag, to_limit, to_timeout
 from ._clock import monotonic
 from ._cluster_id import parse_cluster_id
 from ._endpoints import Endpoints
@@ -51,11 +51,11 @@ class Core:
         pending_bytes_max: int,
         pipeline_upgrade: bool,
     ) -> None:
-        connect_seconds = to_seconds("connect_timeout", connect_timeout)
+        connect_seconds = to_timeout("connect_timeout", connect_timeout)
         upgrade_timeout = connect_seconds if to_flag("pipeline_upgrade", pipeline_upgrade) else 0
         settings = Settings(
             Transport(endpoints, tls, token, os.environ, upgrade_timeout),
-            to_seconds("timeout", timeout),
+            to_timeout("timeout", timeout),
             connect_seconds,
             to_limit("pending_operations_max", pending_operations_max),
             to_limit("pending_bytes_max", pending_bytes_max),
@@ -94,7 +94,7 @@ class Core:
                 warnings.warn(message, ResourceWarning, stacklevel=2, source=self)
 
     def _scope(self, timeout: Seconds | None) -> Scope:
-        seconds = self._settings.timeout if timeout is None else to_seconds("timeout", timeout)
+        seconds = self._settings.timeout if timeout is None else to_timeout("timeout", timeout)
         return Scope(seconds, monotonic() + seconds, current_traceparent())
 
     def _trying(self, timeout: Seconds | None) -> tuple[Scope, float]:

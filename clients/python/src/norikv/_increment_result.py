@@ -16,7 +16,7 @@ class _MisuseError(InvalidArgumentError, TypeError):
 
 
 class _Run(Protocol):
-    has_ended: bool
+    has_returned: bool
     failure: NoriError | None
 
 
@@ -47,7 +47,7 @@ class IncrementResult:
         """What the caller of ``transact`` gets instead."""
 
     def _use(self, *_: object) -> Any:
-        if not self._run.has_ended:
+        if not self._run.has_returned:
             refuse(self._run)
         return NotImplemented
 

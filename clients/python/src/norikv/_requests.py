@@ -7,6 +7,7 @@ from typing import Any
 from ._arguments import (
     BATCH_BYTES_MAX,
     OMITTED,
+    to_expires_at,
     to_json,
     to_keep_ttl,
     to_key,
@@ -33,6 +34,7 @@ from ._types import (
     KeyEntry,
     Page,
     Seconds,
+    UnixTime,
     decode_json,
 )
 
@@ -125,6 +127,7 @@ class Update:
         key: Bytes,
         function: Callable[..., object],
         ttl: Seconds | None,
+        expires_at: UnixTime | None,
         keep_ttl: bool,
         max_attempts: int | None,
         consistency: CurrentConsistency,
@@ -136,7 +139,10 @@ class Update:
         self._key = to_key(key)
         self._ttl = None if ttl is OMITTED else ttl
         to_ms("ttl", self._ttl, INTEGER_MAX)
-        self._keep_ttl = ttl is OMITTED if keep_ttl in (OMITTED, None) else to_keep_ttl(keep_ttl, self._ttl)
+        has_default = ttl is OMITTED and expires_at is None
+        self._keep_ttl = has_default if keep_ttl in (OMITTED, None) else to_keep_ttl(keep_ttl, self._ttl)
+        to_expires_at(expires_at, self._ttl, self._keep_ttl)
+        self._expires_at = expires_at
         to_txn_level(consistency)
         self._consistency = consistency
         self._scope = scope
@@ -171,11 +177,12 @@ class Update:
                 yield from send(Delete(self._key, if_version=version), self._scope)
                 self.entry = None
             else:
-                value = self._encode(value) if self._is_json else value
+                value = to_json(self._key, value) if self._is_json else value
                 put = Put(
                     self._key,
                     value,
                     ttl=self._ttl,
+                    expires_at=self._expires_at,
                     keep_ttl=self._keep_ttl and self.entry is not None,
                     if_absent=self.entry is None,
                     if_version=version,
@@ -187,17 +194,6 @@ class Update:
         self._reruns.count_conflict(error("CONFLICT", "Another write has changed the key", key=self._key))
         yield self._backoff()
         return False
-
-    def _encode(self, value: object) -> bytes:
-        encoded = to_json(self._key, value)
-        was_container = self.entry is not None and self.entry.value.lstrip(b"\xef\xbb\xbf \t\r\n")[:1] in (b"{", b"[")
-        if was_container and encoded[:1] not in (b"{", b"["):
-            message = (
-                f"The function passed to update_json returned a scalar for the dict or list, "
-                f"as pop does. Return the whole value. To change its type, use update. {_NOT_APPLIED}"
-            )
-            raise error("INVALID_ARGUMENT", message, key=self._key)
-        return encoded
 
     def _backoff(self) -> float:
         """Returns the seconds to wait after a conflict."""

@@ -2,17 +2,17 @@
 
 from collections.abc import Iterable
 from itertools import repeat
-from typing import Any, Protocol
+from typing import Any, Protocol, cast
 
 from ._arguments import (
     OMITTED,
     STALE,
     VALUE_BYTES_MAX,
-    missing,
     to_bound,
     to_bytes,
     to_condition,
     to_consistency,
+    to_expires_at,
     to_flag,
     to_json,
     to_keep_ttl,
@@ -24,7 +24,7 @@ from ._arguments import (
 from ._errors import InvalidArgumentError, NoriError, error
 from ._messages import ScanColumns, ScanRequest, ScanResponse
 from ._options import explained
-from ._types import INTEGER_MAX, Bytes, Consistency, Deletion, Entry, KeyEntry, Seconds, TypeBound, Version, VersionLike
+from ._types import INTEGER_MAX, Bytes, Consistency, Deletion, Entry, KeyEntry, Seconds, UnixTime, Version, VersionLike
 
 
 class Columns:
@@ -122,7 +122,7 @@ class Get:
 class Put:
     """A put in a batch or transaction. The arguments are those of the client's ``put``."""
 
-    __slots__ = ("if_absent", "if_version", "keep_ttl", "key", "size", "ttl_ms", "value")
+    __slots__ = ("expires_at_ms", "if_absent", "if_version", "keep_ttl", "key", "size", "ttl_ms", "value")
     writes = True
     has_value = False
 
@@ -133,9 +133,10 @@ class Put:
         value: Bytes,
         *,
         ttl: Seconds | None = None,
+        expires_at: UnixTime | None = None,
         keep_ttl: bool = False,
         if_absent: bool = False,
-        if_version: VersionLike = OMITTED,
+        if_version: VersionLike | None = OMITTED,
     ) -> None:
         self.key = to_key(key)
         self.value = to_bytes("value", value, self.key)
@@ -144,14 +145,22 @@ class Put:
             raise InvalidArgumentError("INVALID_ARGUMENT", message, key=self.key)
         self.ttl_ms = to_ms("ttl", ttl, INTEGER_MAX)
         self.keep_ttl = keep_ttl is not False and to_keep_ttl(keep_ttl, ttl)
-        self.if_absent = if_absent is not False and to_condition("if_absent", if_absent)
-        self.if_version = to_version(if_version)
-        if if_absent and if_version is not OMITTED:
+        self.expires_at_ms = 0 if expires_at is None else to_expires_at(expires_at, ttl, self.keep_ttl)
+        # A condition may be None beside another one, as in if_version=entry and entry.version, if_absent=not entry.
+        self.if_version = None if if_version is None and if_absent else to_version(cast(VersionLike, if_version))
+        is_unset = if_absent is False or (if_absent is None and self.if_version is not None)
+        self.if_absent = not is_unset and to_condition("if_absent", if_absent)
+        if self.if_absent and self.if_version is not None:
             raise InvalidArgumentError("INVALID_ARGUMENT", "if_absent and if_version are mutually exclusive")
         if self.keep_ttl and self.if_absent:
             message = "keep_ttl and if_absent are mutually exclusive, because keep_ttl needs an existing key"
             raise InvalidArgumentError("INVALID_ARGUMENT", message, key=self.key)
         self.size = len(self.key) + len(self.value)
+
+    @property
+    def needs_txn(self) -> bool:
+        """A frame has no column for these."""
+        return self.keep_ttl or self.expires_at_ms > 0
 
     def add_to(self, columns: Columns) -> None:
         if self.ttl_ms:
@@ -183,12 +192,15 @@ class PutJson(Put):
         value: object,
         *,
         ttl: Seconds | None = None,
+        expires_at: UnixTime | None = None,
         keep_ttl: bool = False,
         if_absent: bool = False,
-        if_version: VersionLike = OMITTED,
+        if_version: VersionLike | None = OMITTED,
     ) -> None:
         encoded = to_json(key, value)
-        super().__init__(key, encoded, ttl=ttl, keep_ttl=keep_ttl, if_absent=if_absent, if_version=if_version)
+        super().__init__(
+            key, encoded, ttl=ttl, expires_at=expires_at, keep_ttl=keep_ttl, if_absent=if_absent, if_version=if_version
+        )
 
 
 class Delete:
@@ -290,16 +302,11 @@ def scan_request(
     request = ScanRequest(prefix=to_prefix(prefix), reverse=to_flag("reverse", reverse))
     request.with_expiry = to_flag("with_expiry", with_expiry)
     request.keys_only = to_flag("keys_only", keys_only)
-    # Beside a prefix a bound may be unset, as it is for the first page of a loop.
-    for name, bound in () if request.prefix else (("start", start), ("start_after", start_after), ("end", end)):
-        if bound in (None, "", b""):
-            raise missing(name, bound, "Add a prefix, or omit it")
     start, start_after, end = (None if bound is OMITTED else bound for bound in (start, start_after, end))
     if start_after is not None:
-        if start is not None and not isinstance(start, TypeBound):
-            raise error("INVALID_ARGUMENT", "start and start_after are mutually exclusive")
         request.start, request.start_exclusive = to_bound("start_after", start_after), True
         _check_bounds(request)
+    # Of two lower bounds, the narrower applies.
     if start is not None and (lowest := to_bound("start", start)) > request.start:
         request.start, request.start_exclusive = lowest, False
     if end is not None:
@@ -315,13 +322,8 @@ def _check_bounds(request: Any) -> None:
     low = "start_after" if request.start_exclusive else "start"
     if start and not start.startswith(prefix):
         raise _lacks_prefix(low)
-    if not request.HasField("end"):
-        return
-    if not end.startswith(prefix) and end != _successor(prefix):
+    if end and not end.startswith(prefix) and end != _successor(prefix):
         raise _lacks_prefix("end")
-    if start > end:
-        what = f"{low} is above end, which selects no key"
-        raise error("INVALID_ARGUMENT", f"{what}. The lower bound is {low}, also with reverse")
 
 
 def _lacks_prefix(name: str) -> NoriError:

@@ -35,6 +35,8 @@ _OPEN_HOLD_MAX = 10.0
 _READ_GRACE = 1.0
 """A read in flight has the same deadline as the call, and needs a moment to report why it failed."""
 _NOT_APPLIED = "The transaction was not applied"
+_LATE = "tx was used after its transaction ended"
+_LATE_REMEDY = "Finish all its uses inside the function"
 _LAZY = (GeneratorType, AsyncGeneratorType, map, filter)
 
 
@@ -76,7 +78,10 @@ class Transact:
         run = Run(self.scope, function, self._reruns.conflicts + 1, self._contended, self._level)
         try:
             yield run
-        except Exception as raised:
+        except BaseException as raised:
+            run.has_ended = True
+            if not isinstance(raised, Exception):
+                raise
             self._explain_timeout(raised, run)
             # After a conflict, the function's own exception may only wrap it.
             if not isinstance(run.failure, ConflictError):
@@ -89,7 +94,10 @@ class Transact:
     def finish(self, run: Run) -> Plan[bool]:
         """Commits a run. Returns ``False`` if the function must run again."""
         try:
-            yield from run.settle()
+            try:
+                yield from run.settle()
+            finally:
+                run.has_ended = True
             run.check_failure()
             if run.writes.checks or run.writes.all():
                 # A commit that the deadline interrupts has an unknown outcome, so stop while the outcome is certain.
@@ -142,6 +150,11 @@ class Transact:
             raise self._timeout(failure) from None
 
 
+def _used_late() -> NoriError:
+    others = "The other writes may have been committed, unless transact fails too"
+    return error("INVALID_ARGUMENT", f"{_LATE}, so this call had no effect. {others}. {_LATE_REMEDY}")
+
+
 def items_of(result: object) -> Iterable[object]:
     """Returns the members of a result that is a plain collection."""
     if type(result) is dict:
@@ -171,7 +184,9 @@ class Run(Notifier):
         """Why the run cannot commit. After ``CONFLICT``, another run may."""
         self.contended = b""
         """The key or range of a ``CONFLICT``."""
+        self.has_returned = False
         self.has_ended = False
+        """The function has returned, and the reads that it has started have finished."""
         self.pending: set[object] = set()
         """The reads in flight."""
         self.versions: dict[bytes, Version] = {}
@@ -194,9 +209,10 @@ class Run(Notifier):
     def end(self) -> None:
         """From now on, a write of another thread is refused. It cannot slip in behind the commit."""
         with self._adding:
-            self.has_ended = True
+            self.has_returned = True
 
     def add(self, part: Write | Check) -> None:
+        self._check_running()
         self.check_usable()
         with self._adding:
             self._check_running()
@@ -206,7 +222,8 @@ class Run(Notifier):
                 self.writes.add(part)
 
     def check_usable(self, timeout: Seconds | None = None) -> None:
-        self._check_running()
+        if self.has_ended:
+            raise _used_late()
         self.check_failure()
         if self.on_use is not None:
             self.on_use()
@@ -214,12 +231,10 @@ class Run(Notifier):
             raise error("INVALID_ARGUMENT", "A read in a transaction has no timeout of its own; pass it to transact")
 
     def _check_running(self) -> None:
-        """Use after the end also prevents a commit that has not been sent, which would lack the late writes."""
-        if self.has_ended:
-            what, remedy = "tx was used after its transaction ended", "Finish all its uses inside the function"
-            self.failure = self.failure or error("INVALID_ARGUMENT", f"{what}. {_NOT_APPLIED}. {remedy}")
-            others = "The other writes may have been committed, unless transact fails too"
-            raise error("INVALID_ARGUMENT", f"{what}, so this call had no effect. {others}. {remedy}")
+        """A late write also prevents a commit that has not been sent, which would lack it."""
+        if self.has_returned:
+            self.failure = self.failure or error("INVALID_ARGUMENT", f"{_LATE}. {_NOT_APPLIED}. {_LATE_REMEDY}")
+            raise _used_late()
 
     def check_finished(self, result: object) -> None:
         """Fails the run if the function's result is work that has not been done, or that has failed."""
@@ -228,12 +243,8 @@ class Run(Notifier):
         elif inspect.isawaitable(result):
             remedy = "The blocking client cannot await; use def, or norikv.connect"
             self.fail_unfinished("returned an awaitable", remedy)
-        elif isinstance(result, BaseException):
-            self.fail_unfinished("returned an exception", "Raise it instead")
         for each in (result, *items_of(result)):
-            if isinstance(each, Write):
-                self.fail_unfinished("returned a write", "Write through tx, as with tx.put(…)")
-            elif isinstance(each, CoroutineType) and inspect.getcoroutinestate(each) == inspect.CORO_CREATED:
+            if isinstance(each, CoroutineType) and inspect.getcoroutinestate(each) == inspect.CORO_CREATED:
                 each.close()
                 self.fail_unfinished("returned a coroutine that was never awaited", "Await it inside")
             elif isinstance(each, threading.Thread) and each.is_alive():
@@ -286,10 +297,10 @@ class Run(Notifier):
 
     def settle(self) -> Plan[None]:
         """Waits for the reads that the function has left behind."""
-        if self.pending:
-            deadline = self._scope.deadline + _READ_GRACE
+        deadline = self._scope.deadline + _READ_GRACE
+        while self.pending and self.failure is None and monotonic() < deadline:
             yield Until(self, lambda: not self.pending or self.failure is not None, deadline)
-            # Code that has waited for these reads may now try to write, which fails the run.
+            # Code that has waited for these reads may now read on, or try to write, which fails the run.
             yield 0.001
 
     def commit(self) -> Plan[None]:

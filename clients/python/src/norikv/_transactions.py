@@ -1,5 +1,6 @@
 """The parts of a transaction, its row, and its result."""
 
+import math
 from collections.abc import Iterable
 from typing import Any, Literal, NamedTuple, cast
 
@@ -57,8 +58,8 @@ class Increment:
     ) -> None:
         self.key = to_key(key)
         self.by = to_int64("by", by)
-        self.min = None if min is OMITTED else to_int64("min", min)
-        self.max = None if max is OMITTED else to_int64("max", max)
+        self.min = None if min is OMITTED or min == -math.inf else to_int64("min", min)
+        self.max = None if max is OMITTED or max == math.inf else to_int64("max", max)
         if self.min is not None and self.max is not None and min > max:
             raise error("INVALID_ARGUMENT", f"min is {min}; it must not exceed max, which is {max}")
         self.ttl_ms = to_ms("ttl", ttl, INTEGER_MAX)
@@ -122,6 +123,12 @@ class TxnResult(NamedTuple):
         return self.ok
 
 
+def check_write_bytes(size: int) -> None:
+    """Stops a transaction at the size limit, before its values are copied into a request."""
+    if size > BATCH_BYTES_MAX:
+        raise error("INVALID_ARGUMENT", f"The transaction has at least {size} bytes; the limit is {BATCH_BYTES_MAX}")
+
+
 class Txn:
     """The row of a transaction. ``fields`` are further fields of its ``TxnRequest``."""
 
@@ -138,6 +145,7 @@ class Txn:
         if (count := len(checks) + len(reads) + len(writes)) > TXN_OPERATIONS_MAX:
             message = f"The transaction has {count} checks, reads and writes; the limit is {TXN_OPERATIONS_MAX}"
             raise error("INVALID_ARGUMENT", message)
+        check_write_bytes(sum(write.size for write in writes if isinstance(write, Put)))
         self.read_keys = [to_key(key) for key in reads]
         request = TxnRequest(
             checks=map(_encode_check, checks), reads=self.read_keys, writes=map(_encode_write, writes), **fields
@@ -226,6 +234,8 @@ def _encode_write(write: Write) -> dict[str, Any]:
     if write.if_version is not None or (isinstance(write, Put) and write.if_absent):
         message = "A write in a transaction takes no if_version or if_absent; add a norikv.Check to checks instead"
         raise error("INVALID_ARGUMENT", message)
+    if isinstance(write, Put) and write.expires_at_ms:
+        return {"kind": 6, "key": write.key, "value": write.value, "expires_at_ms": write.expires_at_ms}
     if isinstance(write, Put):
         return {"kind": 5 if write.keep_ttl else 1, "key": write.key, "value": write.value, "ttl_ms": write.ttl_ms}
     return {"kind": 2, "key": write.key}

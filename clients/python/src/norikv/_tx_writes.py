@@ -10,7 +10,7 @@ from ._options import explained
 from ._rows import Delete, Put
 from ._transact import Run
 from ._transactions import Check, Increment, Touch, Write
-from ._types import Bytes, Seconds
+from ._types import Bytes, Seconds, UnixTime
 
 
 class TxWrites[Result]:
@@ -21,22 +21,38 @@ class TxWrites[Result]:
     """The commit fails unless a touched key exists. So code that tests the result, as for the client, gets true."""
 
     @explained
-    def put(self, key: Bytes, value: Bytes, *, ttl: Seconds | None = None, keep_ttl: bool = False) -> Result:
+    def put(
+        self,
+        key: Bytes,
+        value: Bytes,
+        *,
+        ttl: Seconds | None = None,
+        expires_at: UnixTime | None = None,
+        keep_ttl: bool = False,
+    ) -> Result:
         """Writes a value at the commit. Later gets return it, with ``None`` as its version.
 
         With ``keep_ttl``, ``transact`` raises ``ConditionError`` if the key does not exist.
         """
         try:
-            return self._write(Put(key, value, ttl=ttl, keep_ttl=keep_ttl))
+            return self._write(Put(key, value, ttl=ttl, expires_at=expires_at, keep_ttl=keep_ttl))
         except TypeError as raised:
             refuse_if_caused(self._view, raised)
             raise
 
     @explained
-    def put_json(self, key: Bytes, value: object, *, ttl: Seconds | None = None, keep_ttl: bool = False) -> Result:
+    def put_json(
+        self,
+        key: Bytes,
+        value: object,
+        *,
+        ttl: Seconds | None = None,
+        expires_at: UnixTime | None = None,
+        keep_ttl: bool = False,
+    ) -> Result:
         """Like :meth:`put`, but stores the value as JSON."""
         try:
-            return self.put(key, to_json(key, value), ttl=ttl, keep_ttl=keep_ttl)
+            return self.put(key, to_json(key, value), ttl=ttl, expires_at=expires_at, keep_ttl=keep_ttl)
         except InvalidArgumentError as raised:
             refuse_if_caused(self._view, raised)
             raise

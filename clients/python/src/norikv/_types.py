@@ -6,7 +6,7 @@ Two exceptions are defined here and exported by ``_errors``: errors carry versio
 import enum
 import re
 from collections.abc import Iterator, Mapping, Sequence
-from datetime import timedelta
+from datetime import datetime, timedelta
 from json import JSONDecodeError
 from typing import Any, Literal, NamedTuple, cast
 
@@ -26,6 +26,8 @@ Bytes = str | bytes | bytearray | memoryview
 """A key or value. A ``str`` is sent as UTF-8."""
 
 Seconds = float | timedelta
+UnixTime = float | datetime
+"""Unix seconds, as in ``Entry.expires_at``, or a ``datetime`` with a time zone."""
 
 Consistency = Literal["lease", "linearizable", "stale"]
 """The consistency level of a read.
@@ -38,14 +40,8 @@ CurrentConsistency = Literal["lease", "linearizable"]
 """The consistency level of a transaction, an update or a snapshot, which is never stale."""
 
 
-class TypeBound(str):
-    """A bound of a key format's range that stems from the type of a part, not from the caller."""
-
-    __slots__ = ()
-
-
-class ReadOnlyBound(TypeBound):
-    """One that ``delete_range`` refuses, because the range may have keys that the caller did not mean."""
+class ReadOnlyBound(str):
+    """A bound of a key format's range that ``delete_range`` refuses, because the range may have unintended keys."""
 
     __slots__ = ()
 

@@ -9,7 +9,7 @@ from collections import deque
 from collections.abc import Callable, Coroutine, Generator
 from typing import Any
 
-from ._arguments import to_seconds
+from ._arguments import to_timeout
 from ._clock import call_later, monotonic
 from ._process import Signal
 from ._scheduler import Notifier
@@ -20,7 +20,7 @@ _BURST_INTERVAL = 0.002
 
 
 def deadline_after(timeout: Seconds | None) -> float:
-    return math.inf if timeout is None else monotonic() + to_seconds("timeout", timeout)
+    return math.inf if timeout is None else monotonic() + to_timeout("timeout", timeout)
 
 
 def wait(notifier: Notifier, condition: Callable[[], bool], deadline: float = math.inf) -> bool:

@@ -7,7 +7,7 @@ from typing import Any, cast
 from ._clock import wall_time
 from ._errors import NoriError, error
 from ._rows import Delete, Put, ScanPage
-from ._transactions import KEEP_TTL_NEEDS_KEY, Check, Increment, Touch, Write
+from ._transactions import KEEP_TTL_NEEDS_KEY, Check, Increment, Touch, Write, check_write_bytes
 from ._types import Entry, KeyEntry, Version
 
 UNCOMMITTED = Version(0, 0)
@@ -29,6 +29,7 @@ class WriteBuffer:
         self.rejection: NoriError | None = None
         """The first check or write that has failed against the function's own writes."""
         self._writes: dict[bytes, Write] = {}
+        self._put_bytes = 0
         self.touched: list[bytes] = []
         """The keys whose touch or put with ``keep_ttl`` another write has replaced. They must exist at the commit."""
 
@@ -59,6 +60,9 @@ class WriteBuffer:
         if _needs_key(earlier) and not _needs_key(merged):
             self.touched.append(write.key)
         self._writes[write.key] = merged
+        # The write stays, so that the commit fails too if the function catches the error.
+        self._put_bytes += _put_size(merged) - _put_size(earlier)
+        check_write_bytes(self._put_bytes)
         if not isinstance(write, Touch) and write.key in self._is_written_since_check:
             self._is_written_since_check[write.key] = True
 
@@ -75,7 +79,10 @@ class WriteBuffer:
             self.rejection = self.rejection or failure
             return first
         put = Put(first.key, value)
-        put.ttl_ms, put.keep_ttl = (first.ttl_ms, first.keep_ttl) if isinstance(first, Put) else (second.ttl_ms, False)
+        if isinstance(first, Put):
+            put.ttl_ms, put.keep_ttl, put.expires_at_ms = first.ttl_ms, first.keep_ttl, first.expires_at_ms
+        else:
+            put.ttl_ms = second.ttl_ms
         return put
 
     def get(self, keys: list[bytes], stored: dict[bytes, Entry | None]) -> dict[bytes, Entry | None]:
@@ -130,6 +137,8 @@ class Overlay:
             return None
         if isinstance(write, Put) and write.keep_ttl:
             expires_at = None if stored is None else stored.expires_at
+        elif isinstance(write, Put) and write.expires_at_ms and self._request.with_expiry:
+            expires_at = write.expires_at_ms / 1000
         else:
             expires_at = self._now + write.ttl_ms / 1000 if write.ttl_ms and self._request.with_expiry else None
         if self._request.keys_only:
@@ -147,6 +156,10 @@ def is_in_scan(request: Any, key: bytes) -> bool:
 
 def is_covered(covered: Any, key: bytes) -> bool:
     return key >= covered["start"] and (not covered["end"] or key < covered["end"])
+
+
+def _put_size(write: Write | None) -> int:
+    return write.size if isinstance(write, Put) else 0
 
 
 def _needs_key(write: Write | None) -> bool:
@@ -177,12 +190,13 @@ def _merge(first: Write, second: Write) -> Write | None:
     if isinstance(second, Touch):
         if not isinstance(first, Put):
             return second if isinstance(first, Touch) else None
-        first.ttl_ms, first.keep_ttl = second.ttl_ms, False
+        first.ttl_ms, first.keep_ttl, first.expires_at_ms = second.ttl_ms, False, 0
         return first
     if isinstance(second, Put) and second.keep_ttl:
         if not isinstance(first, (Put, Touch)):
             return None
         second.ttl_ms = first.ttl_ms
+        second.expires_at_ms = first.expires_at_ms if isinstance(first, Put) else 0
         second.keep_ttl = isinstance(first, Put) and first.keep_ttl
     return second
 

@@ -11,7 +11,7 @@ from urllib.parse import unquote
 
 from ._arguments import OMITTED, to_bytes
 from ._errors import error
-from ._types import INTEGER_MAX, Bytes, ReadOnlyBound, TypeBound
+from ._types import INTEGER_MAX, Bytes, ReadOnlyBound
 
 __all__ = ["DATE", "FLOAT", "INT64", "INTEGER", "TAG", "TEXT", "KeyFormat", "KeyPart", "KeyRange"]
 
@@ -184,7 +184,7 @@ class KeyFormat:
         prefix, upper = self._prefix(encoded), before if to is OMITTED else to
         has_lower, has_upper = (bound is not OMITTED and bound is not None for bound in (from_, upper))
         is_deletable = from_ is not None and upper is not None and (prefix or (has_lower and has_upper))
-        implied = TypeBound if is_deletable else ReadOnlyBound
+        implied = str if is_deletable else ReadOnlyBound
         selected = KeyRange(prefix=prefix) if prefix else KeyRange()
         if part.lowest is None:
             if from_ is not OMITTED or upper is not OMITTED:
@@ -199,8 +199,6 @@ class KeyFormat:
             selected["end"] = self._around([*encoded, _encode(part, to)])[1]
         else:
             selected["end"] = prefix + _encode(part, before)
-            # Equal values select no key, which is no error.
-            start = selected["end"] if start.startswith(selected["end"]) else start
         # A text has no highest value, so only the start can carry the refusal.
         selected["start"] = start if has_lower and is_deletable else implied(start)
         return selected

@@ -8,14 +8,14 @@ import java.util.HashMap;
 import java.util.LinkedHashMap;
 import java.util.List;
 
-/** An atomic batch of a frame has one shard and no {@code keepTtl}. Any other runs as a transaction. */
+/** An atomic batch of a frame has plain writes of one shard. Any other runs as a transaction. */
 final class BatchTxn {
   private BatchTxn() {}
 
-  /** A put with contradictory conditions stays in a batch, which {@link Request#check} rejects. */
+  /** A put with contradictory options stays in a batch, which {@link Request#check} rejects. */
   static boolean isNeeded(List<? extends Write> batch) {
     if (batch.stream().anyMatch(write -> write instanceof Put put && put.contradiction() != null)) return false;
-    return batch.stream().anyMatch(BatchTxn::keepsTtl)
+    return batch.stream().anyMatch(write -> write instanceof Put put && put.needsTxn())
         || batch.stream().mapToLong(write -> KeyHash.of(Request.keyOf(write))).distinct().count() > 1;
   }
 

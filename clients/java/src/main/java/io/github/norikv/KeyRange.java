@@ -81,9 +81,7 @@ public final class KeyRange {
   /** The inclusive lower bound. */
   String start() {
     if (next == KeyPart.TAG) return prefix + "{";
-    String bound = start != null ? start : startOf(next.lowest());
-    // Equal bounds select nothing, although the lower one continues after the value.
-    return end != null && bound.startsWith(end) ? end : bound;
+    return start != null ? start : startOf(next.lowest());
   }
 
   /** The exclusive upper bound, or null for the end of the prefix. */

@@ -4,31 +4,42 @@ import com.google.errorprone.annotations.CheckReturnValue;
 import com.google.protobuf.ByteString;
 import io.github.norikv.v1.PutRequest;
 import java.time.Duration;
+import java.time.Instant;
 import org.jspecify.annotations.Nullable;
 
 /** An immutable put request, for conditions, TTLs and batches: {@code Put.of("a", "1").ifAbsent()}. */
 @CheckReturnValue
 public final class Put implements Write {
+  private static final Instant LAST_EXPIRY = Instant.parse("9999-12-31T23:59:59.999Z");
   static final String KEEP_NEEDS_KEY = "keepTtl needs an existing key; create it with a TTL";
 
   final PutRequest request;
   final boolean keepsTtl;
+  /** Unix milliseconds, or 0 for no absolute expiry. */
+  final long expiresAtMs;
 
-  private Put(PutRequest request, boolean keepsTtl) {
+  private Put(PutRequest request, boolean keepsTtl, long expiresAtMs) {
+    this.expiresAtMs = expiresAtMs;
     this.request = request;
     this.keepsTtl = keepsTtl;
   }
 
   static Put of(ByteString key, ByteString value) {
-    return new Put(PutRequest.newBuilder().setKey(key).setValue(value).build(), false);
+    return new Put(PutRequest.newBuilder().setKey(key).setValue(value).build(), false, 0);
   }
 
   Put unconditional() {
-    return new Put(request.toBuilder().clearIfAbsent().clearIfVersion().build(), keepsTtl);
+    return new Put(request.toBuilder().clearIfAbsent().clearIfVersion().build(), keepsTtl, expiresAtMs);
   }
 
-  /** Why no state of the key satisfies the conditions, or null. */
+  /** Whether it has an option for which a frame has no column. */
+  boolean needsTxn() {
+    return keepsTtl || expiresAtMs > 0;
+  }
+
+  /** Why its options exclude each other, or null. */
   @Nullable String contradiction() {
+    if (expiresAtMs > 0 && (keepsTtl || request.getTtlMs() > 0)) return "expiresAt excludes ttl and keepTtl";
     if (!request.getIfAbsent()) return null;
     if (request.hasIfVersion()) return "A put cannot have both ifAbsent and ifVersion; remove one of them";
     return keepsTtl ? "A put cannot have both ifAbsent and keepTtl. " + KEEP_NEEDS_KEY : null;
@@ -36,7 +47,7 @@ public final class Put implements Write {
 
   /** A key that an update creates has no expiry to keep. */
   Put creating() {
-    return new Put(request, false).ifAbsent();
+    return new Put(request, false, expiresAtMs).ifAbsent();
   }
 
   /**
@@ -93,7 +104,24 @@ public final class Put implements Write {
    * @return a copy with this TTL
    */
   public Put ttl(Duration ttl) {
-    return new Put(request.toBuilder().setTtlMs(Bytes.millis("time to live", ttl)).build(), keepsTtl);
+    return new Put(request.toBuilder().setTtlMs(Bytes.millis("time to live", ttl)).build(), keepsTtl, expiresAtMs);
+  }
+
+  /**
+   * Makes the key expire at a time, by the cluster's clock. If the time has passed, the put still replaces the old
+   * value, and the key is then absent. It excludes {@link #ttl} and {@link #keepTtl}.
+   *
+   * @param time before the year 10000; it is rounded up to whole milliseconds
+   * @return a copy with this expiry
+   */
+  public Put expiresAt(Instant time) {
+    return new Put(request, keepsTtl, expiryMillis(time));
+  }
+
+  /** The protocol takes 1 for any earlier time. */
+  static long expiryMillis(Instant time) {
+    if (time.isAfter(LAST_EXPIRY)) throw NoriException.invalid("The expiry is " + time + "; it must be before 10000");
+    return time.isAfter(Instant.EPOCH) ? time.plusNanos(999_999).toEpochMilli() : 1;
   }
 
   /**
@@ -104,7 +132,7 @@ public final class Put implements Write {
    * @return a copy that keeps the expiry
    */
   public Put keepTtl() {
-    return new Put(request, true);
+    return new Put(request, true, expiresAtMs);
   }
 
   /**
@@ -113,7 +141,7 @@ public final class Put implements Write {
    * @return a copy with this condition
    */
   public Put ifAbsent() {
-    return new Put(request.toBuilder().setIfAbsent(true).build(), keepsTtl);
+    return new Put(request.toBuilder().setIfAbsent(true).build(), keepsTtl, expiresAtMs);
   }
 
   /**
@@ -124,6 +152,6 @@ public final class Put implements Write {
    */
   public Put ifVersion(Version version) {
     if (request.hasIfVersion()) version.checkRepeats(Version.of(request.getIfVersion()));
-    return new Put(request.toBuilder().setIfVersion(version.toMessage()).build(), keepsTtl);
+    return new Put(request.toBuilder().setIfVersion(version.toMessage()).build(), keepsTtl, expiresAtMs);
   }
 }

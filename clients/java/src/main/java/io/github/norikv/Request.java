@@ -44,12 +44,12 @@ record Request<R>(@Nullable ByteString key, Consistency consistency, @Nullable S
   }
 
   static Request<Version> put(Put put) {
-    if (put.keepsTtl) return write(put).map(WriteResult::version);
+    if (put.needsTxn()) return write(put).map(WriteResult::version);
     return writing(List.of(put), rows -> rows[0].version);
   }
 
   static Request<WriteResult> write(Write write) {
-    if (write instanceof Put put && put.keepsTtl) return batch(List.of(put)).map(results -> results.get(0));
+    if (write instanceof Put put && put.needsTxn()) return batch(List.of(put)).map(results -> results.get(0));
     return writing(List.of(write), rows -> resultOf(write, rows[0]));
   }
 

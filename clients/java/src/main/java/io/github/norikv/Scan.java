@@ -242,7 +242,9 @@ public final class Scan implements Iterable<Entry> {
           + " deleted. Give the format a fixed name, or give both bounds");
     }
     boolean isOpen = request.getPrefix().isEmpty() && !(request.hasStart() && request.hasEnd());
-    if (isOpen || request.hasStart() && request.getStart().isEmpty() || limit != Long.MAX_VALUE) {
+    boolean hasEmptyBound =
+        request.hasStart() && request.getStart().isEmpty() || request.hasEnd() && request.getEnd().isEmpty();
+    if (isOpen || hasEmptyBound || limit != Long.MAX_VALUE) {
       throw NoriException.invalid("deleteRange needs a prefix or both bounds, and takes no limit or empty bound");
     }
     if (!(sources.get() instanceof ScanSource.Direct)) {

@@ -12,19 +12,8 @@ final class ScanBounds {
     ByteString start = range.getStart();
     ByteString end = range.getEnd();
     String low = range.getStartExclusive() ? "after" : "from";
-    if (prefix.isEmpty() && range.hasStart() && start.isEmpty()) throw isEmpty(low);
-    if (prefix.isEmpty() && range.hasEnd() && end.isEmpty()) throw isEmpty("before");
     if (!start.isEmpty() && !start.startsWith(prefix)) throw lacksPrefix(low);
-    if (!range.hasEnd()) return;
-    if (!end.startsWith(prefix) && !end.equals(successorOf(prefix))) throw lacksPrefix("before");
-    if (Bytes.ORDER.compare(start, end) > 0) {
-      throw NoriException.invalid(
-          low + "() is above before(), which selects no key. The lower bound is " + low + ", also with reverse");
-    }
-  }
-
-  private static NoriException isEmpty(String name) {
-    return NoriException.invalid("The key of " + name + "() is empty. Add a prefix, or omit the call");
+    if (!end.isEmpty() && !end.startsWith(prefix) && !end.equals(successorOf(prefix))) throw lacksPrefix("before");
   }
 
   private static NoriException lacksPrefix(String name) {

@@ -67,7 +67,7 @@ final class ScanOverlay {
 
   private static @Nullable ScanEntry apply(TxnWrite write, @Nullable ScanEntry stored, boolean withExpiry) {
     if (write.getKind() == Kind.KIND_DELETE) return null;
-    long expiresAtMs = write.getTtlMs() == 0 ? 0 : System.currentTimeMillis() + write.getTtlMs();
+    long expiresAtMs = write.getTtlMs() == 0 ? write.getExpiresAtMs() : System.currentTimeMillis() + write.getTtlMs();
     if (write.getKind() == Kind.KIND_TOUCH) {
       return stored == null ? null : stored.toBuilder().setExpiresAtMs(expiresAtMs).build();
     }

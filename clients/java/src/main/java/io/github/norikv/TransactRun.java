@@ -103,15 +103,12 @@ final class TransactRun {
     if (failure() != null) throw failure();
   }
 
-  /** Runs a method of {@code tx}. On another thread, an executor may keep its exception from the function. */
+  /** Runs a method of {@code tx}. One that is still running on another thread at the end prevents the commit. */
   <R> R call(Supplier<R> method) {
     if (Thread.currentThread() == functionThread) return method.get();
     callsRunning.incrementAndGet();
     try {
       return method.get();
-    } catch (RuntimeException e) {
-      incomplete.compareAndSet(null, refusal("A use of tx failed on another thread", e.getMessage(), e));
-      throw e;
     } finally {
       callsRunning.decrementAndGet();
     }

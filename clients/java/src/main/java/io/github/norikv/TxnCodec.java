@@ -84,6 +84,9 @@ final class TxnCodec {
         if (write.getKind() == Kind.KIND_PUT_KEEP_TTL && write.getTtlMs() != 0) {
           throw NoriException.invalid("A write cannot have both ttl and keepTtl; remove one of them");
         }
+        if (write.getExpiresAtMs() != 0 && (write.getKind() == Kind.KIND_PUT_KEEP_TTL || write.getTtlMs() != 0)) {
+          throw NoriException.invalid("expiresAt excludes ttl and keepTtl");
+        }
         if (write.hasMin() && write.hasMax() && write.getMin() > write.getMax()) {
           throw NoriException.invalid("The increment's min " + write.getMin() + " is above its max " + write.getMax());
         }
@@ -144,8 +147,10 @@ final class TxnCodec {
   private static Builder encode(TxnWrite write) {
     if (write instanceof Put put) {
       var request = put.request;
-      Kind kind = put.keepsTtl ? Kind.KIND_PUT_KEEP_TTL : Kind.KIND_PUT;
-      return write(kind, request.getKey()).setValue(request.getValue()).setTtlMs(request.getTtlMs());
+      Kind plain = put.expiresAtMs > 0 ? Kind.KIND_PUT_EXPIRES_AT : Kind.KIND_PUT;
+      Kind kind = put.keepsTtl ? Kind.KIND_PUT_KEEP_TTL : plain;
+      return write(kind, request.getKey()).setValue(request.getValue()).setTtlMs(request.getTtlMs())
+          .setExpiresAtMs(put.expiresAtMs);
     }
     if (write instanceof Delete delete) return write(Kind.KIND_DELETE, delete.request.getKey());
     if (write instanceof Touch touch) return write(Kind.KIND_TOUCH, touch.key).setTtlMs(touch.ttlMs);

@@ -45,7 +45,6 @@ final class UnfinishedWork {
    * @param refusal makes the error from a description of a result that no wait can finish, and its remedy
    */
   static void finish(@Nullable Object result, Runnable checkActive, BiFunction<String, String, NoriException> refusal) {
-    if (result instanceof Throwable) throw refusal.apply("an exception", "Throw it instead");
     walk(result, each -> {
       if (each instanceof CompletionStage<?> stage) {
         // Not every stage is a future, or supports a blocking wait.
@@ -57,7 +56,6 @@ final class UnfinishedWork {
         return await(future, checkActive);
       }
       if (each instanceof Future<?> future) return await(future, checkActive);
-      if (each instanceof TxnWrite || each instanceof Txn) throw refusal.apply("a write", "Write through tx");
       if (IS_LAZY.get(each.getClass())) {
         throw refusal.apply("unfinished work (" + each.getClass().getName() + ")",
             "Finish it in the function, as with toList()");

@@ -3,6 +3,7 @@ package io.github.norikv;
 import com.google.errorprone.annotations.CheckReturnValue;
 import com.google.protobuf.ByteString;
 import java.time.Duration;
+import java.time.Instant;
 import java.util.Optional;
 import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
@@ -67,6 +68,17 @@ public final class Update {
   public Update ttl(Duration ttl) {
     Bytes.millis("time to live", ttl);
     return new Update(key, decide.andThen(action -> action.ttl(ttl)));
+  }
+
+  /**
+   * Makes the key expire at a time, like {@link Put#expiresAt}.
+   *
+   * @param time the expiry
+   * @return a copy with this expiry
+   */
+  public Update expiresAt(Instant time) {
+    Put.expiryMillis(time);
+    return new Update(key, decide.andThen(action -> action.expiresAt(time)));
   }
 
   /**

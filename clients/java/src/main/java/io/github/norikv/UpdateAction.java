@@ -3,6 +3,7 @@ package io.github.norikv;
 import com.google.errorprone.annotations.CheckReturnValue;
 import com.google.protobuf.ByteString;
 import java.time.Duration;
+import java.time.Instant;
 import java.util.Optional;
 import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
@@ -78,6 +79,16 @@ public final class UpdateAction {
     return with(put -> put.ttl(ttl));
   }
 
+  /**
+   * Makes the key of a put expire at a time, like {@link Put#expiresAt}.
+   *
+   * @param time the expiry
+   * @return a copy with this expiry
+   */
+  public UpdateAction expiresAt(Instant time) {
+    return with(put -> put.expiresAt(time));
+  }
+
   /** {@return a copy of a put that keeps the key's expiry} That is the default. */
   public UpdateAction keepTtl() {
     return with(Put::keepTtl);
@@ -94,7 +105,7 @@ public final class UpdateAction {
 
   private Function<ByteString, Put> requirePut() {
     if (putOfKey != null) return putOfKey;
-    throw NoriException.invalid("Only a put can have ttl, keepTtl or persist; to renew a key, use touch");
+    throw NoriException.invalid("Only a put can have ttl, expiresAt, keepTtl or persist; to renew a key, use touch");
   }
 
   /** Returns a write that succeeds only if the key is still as it was read, or null if none is needed. */
@@ -102,9 +113,10 @@ public final class UpdateAction {
     if (this == KEEP) return null;
     if (this == DELETE) return found.map(entry -> Delete.of(key).ifVersion(entry.version())).orElse(null);
     Put put = putOfKey.apply(key);
-    boolean hasExpiryOption = put.keepsTtl || put.request.getTtlMs() > 0;
-    if (persists && hasExpiryOption) throw NoriException.invalid("persist excludes ttl and keepTtl");
+    boolean hasExpiryOption = put.needsTxn() || put.request.getTtlMs() > 0;
+    if (persists && hasExpiryOption) throw NoriException.invalid("persist excludes ttl, expiresAt and keepTtl");
     if (put.keepsTtl && put.request.getTtlMs() > 0) throw NoriException.invalid("ttl excludes keepTtl");
+    if (put.contradiction() != null) throw NoriException.invalid(put.contradiction());
     if (found.isEmpty()) return put.creating();
     // A touch keeps the version, so even a key that was read without an expiry may have one by now.
     return (persists || hasExpiryOption ? put : put.keepTtl()).ifVersion(found.get().version());

@@ -78,7 +78,6 @@ public final class Watch {
    * @return the modified watch
    */
   public Watch keys(Collection<String> keys) {
-    if (keys.isEmpty()) throw NoriException.invalid("The list of keys is empty; omit keys()");
     return with(request.toBuilder().addAllKeys(keys.stream().map(Bytes::of).toList()));
   }
 
@@ -109,7 +108,6 @@ public final class Watch {
    * @return the modified watch
    */
   public Watch prefixes(Collection<String> prefixes) {
-    if (prefixes.isEmpty()) throw NoriException.invalid("The list of prefixes is empty; omit prefixes()");
     return with(request.toBuilder().addAllPrefixes(prefixes.stream().map(Bytes::of).map(Watch::nonEmpty).toList()));
   }
 

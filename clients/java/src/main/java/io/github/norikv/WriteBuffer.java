@@ -22,6 +22,7 @@ import org.jspecify.annotations.Nullable;
  * ones. So the buffer itself judges the checks and increments that depend on its writes.
  */
 final class WriteBuffer {
+  private static final int BYTES_MAX = 2 << 20;
   private static final Pattern COUNTER = Pattern.compile("-?[0-9]{1,20}");
 
   /** For each checked key: whether it was put, deleted or incremented after its latest check. */
@@ -32,6 +33,7 @@ final class WriteBuffer {
   /** The function's conditions on the stored state. */
   final List<TxnCheck> checks = new ArrayList<>();
   private @Nullable NoriException rejection;
+  private long valueBytes;
 
   /** The first check, increment or {@code keepTtl} that has failed against the function's own writes. */
   @Nullable NoriException rejection() {
@@ -64,6 +66,11 @@ final class WriteBuffer {
     boolean incrementsOwn = write.getKind() == Kind.KIND_INCREMENT && first != null && isPutOrDelete(first);
     TxnWrite merged = writes.merge(key, write, incrementsOwn ? this::incrementOwn : WriteBuffer::merge);
     if (write.getKind() != Kind.KIND_TOUCH) isWrittenSinceCheck.replace(key, true);
+    // The write stays, so that the commit fails too if the function catches the error.
+    valueBytes += merged.getValue().size() - (first == null ? 0 : first.getValue().size());
+    if (valueBytes > BYTES_MAX) {
+      throw NoriException.invalid("The transaction has at least " + valueBytes + " bytes; the limit is 2 MiB");
+    }
     if (first == null) return;
     if (needsKey(first) && !needsKey(merged)) touched.add(key);
     if (first.getKind() == Kind.KIND_DELETE && write.getKind() == Kind.KIND_PUT_KEEP_TTL && rejection == null) {
@@ -128,7 +135,8 @@ final class WriteBuffer {
   }
 
   private static boolean isPut(TxnWrite write) {
-    return write.getKind() == Kind.KIND_PUT || write.getKind() == Kind.KIND_PUT_KEEP_TTL;
+    return write.getKind() == Kind.KIND_PUT || write.getKind() == Kind.KIND_PUT_KEEP_TTL
+        || write.getKind() == Kind.KIND_PUT_EXPIRES_AT;
   }
 
   private static boolean isPutOrDelete(TxnWrite write) {
@@ -148,7 +156,7 @@ final class WriteBuffer {
       case KIND_TOUCH -> {
         if (first.getKind() == Kind.KIND_TOUCH) yield second;
         if (!isPut(first)) throw cannotMerge(first);
-        yield first.toBuilder().setKind(Kind.KIND_PUT).setTtlMs(second.getTtlMs()).build();
+        yield first.toBuilder().setKind(Kind.KIND_PUT).clearExpiresAtMs().setTtlMs(second.getTtlMs()).build();
       }
       case KIND_PUT_KEEP_TTL -> {
         if (first.getKind() == Kind.KIND_INCREMENT) throw cannotMerge(first);

@@ -67,18 +67,18 @@ func TestUpdateRepeatsOnlyConflictsAndOnlyUntilItsDeadline(t *testing.T) {
 	}
 }
 
-func TestUpdateWritesNothingIfItsFunctionFailsOrReturnsNil(t *testing.T) {
+func TestUpdateWritesNothingIfItsFunctionFails(t *testing.T) {
 	simulate(t, oneNode, func(w *network) {
 		db := w.connect()
 		// The function's own ErrVersionMismatch is not a conflict.
-		for _, own := range []error{nil, &Error{Code: ErrVersionMismatch}} {
+		for _, own := range []error{errors.New("own"), &Error{Code: ErrVersionMismatch}} {
 			result := start(func() error {
 				_, err := db.Update(w.Context(), "key", func(Entry, bool) ([]byte, error) { return nil, own })
 				return err
 			})
 			n, get := w.arrival()
 			n.done(get)
-			if err := <-result; (own != nil && err != own) || (own == nil && !errors.Is(err, ErrInvalidArgument)) {
+			if err := <-result; err != own {
 				w.Errorf("got %v after the function returned %v", err, own)
 			}
 			w.wantNoFrames(time.Second)

@@ -125,8 +125,12 @@ func (x *WatchClusterRequest) GetKnownEpoch() uint64 {
 }
 
 type WatchClusterResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	View          *ClusterView           `protobuf:"bytes,1,opt,name=view,proto3" json:"view,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	View  *ClusterView           `protobuf:"bytes,1,opt,name=view,proto3" json:"view,omitempty"`
+	// The cluster time at which the node sent this, in Unix milliseconds. 0: the node has not confirmed its time.
+	TimeMs uint64 `protobuf:"varint,2,opt,name=time_ms,json=timeMs,proto3" json:"time_ms,omitempty"`
+	// The cluster's feature level, as the node knows it. A node of 0.8 or earlier sends neither field.
+	FeatureLevel  uint32 `protobuf:"varint,3,opt,name=feature_level,json=featureLevel,proto3" json:"feature_level,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -166,6 +170,20 @@ func (x *WatchClusterResponse) GetView() *ClusterView {
 		return x.View
 	}
 	return nil
+}
+
+func (x *WatchClusterResponse) GetTimeMs() uint64 {
+	if x != nil {
+		return x.TimeMs
+	}
+	return 0
+}
+
+func (x *WatchClusterResponse) GetFeatureLevel() uint32 {
+	if x != nil {
+		return x.FeatureLevel
+	}
+	return 0
 }
 
 // Membership and replica placement as committed by the meta group, and the leaders known to the sending node. Leaders,
@@ -478,9 +496,11 @@ const file_norikv_v1_meta_proto_rawDesc = "" +
 	"\x14norikv/v1/meta.proto\x12\tnorikv.v1\"6\n" +
 	"\x13WatchClusterRequest\x12\x1f\n" +
 	"\vknown_epoch\x18\x01 \x01(\x04R\n" +
-	"knownEpoch\"B\n" +
+	"knownEpoch\"\x80\x01\n" +
 	"\x14WatchClusterResponse\x12*\n" +
-	"\x04view\x18\x01 \x01(\v2\x16.norikv.v1.ClusterViewR\x04view\"\xd2\x03\n" +
+	"\x04view\x18\x01 \x01(\v2\x16.norikv.v1.ClusterViewR\x04view\x12\x17\n" +
+	"\atime_ms\x18\x02 \x01(\x04R\x06timeMs\x12#\n" +
+	"\rfeature_level\x18\x03 \x01(\rR\ffeatureLevel\"\xd2\x03\n" +
 	"\vClusterView\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\fR\tclusterId\x12\x14\n" +

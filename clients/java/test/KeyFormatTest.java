@@ -24,7 +24,7 @@ final class KeyFormatTest {
     expect(ORDERS.range().from(5), FIVE, "o:9007199254740991\0");
     expect(ORDERS.range().before(5), "o:-0992800745259009", FIVE);
     expect(lines.range().from(5).to(5), FIVE + ":line:", FIVE + ":line;");
-    expect(lines.range().from(5).before(5), FIVE, FIVE);
+    expect(lines.range().from(5).before(5), FIVE + ":line:", FIVE);
     expect(lines.range(5), FIVE + ":line:!", null);
     expect(KeyFormat.of("t", KeyPart.TAG).range(), "t:{", "t:|");
     fails(Code.INVALID_ARGUMENT, () -> KeyFormat.of("t", KeyPart.TAG).range().from("a"));

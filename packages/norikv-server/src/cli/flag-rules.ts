@@ -28,9 +28,13 @@ const emptyAdvice = (command: Command, flag: string): string =>
 /** The help of a list option shows a placeholder such as `<ID,...>`. */
 const isList = ({ flags }: Option): boolean => flags.endsWith(',...>');
 
+const isFlagOf = (command: Command | null, text: string): boolean =>
+  command !== null &&
+  (command.options.some(({ long }) => long === text.split('=')[0]) || isFlagOf(command.parent, text));
+
 /**
- * 1. An empty value fails, because it usually comes from an unset variable. So does one that is itself a flag, unless
- *    it follows an equals sign.
+ * 1. An empty value fails, because it usually comes from an unset variable. So does another flag of the command,
+ *    unless it follows an equals sign.
  * 2. A repeated list flag adds to the list. A flag whose help says "repeatable" has a parser that does so.
  * 3. Any other flag fails if it is repeated with a different value, or given with its negation.
  */
@@ -41,7 +45,7 @@ export const addFlagRules = (command: Command): void => {
     const name = option.attributeName();
     command.on(`option:${option.name()}`, (text: string | null | undefined) => {
       if (text === '' && !MAY_BE_EMPTY.has(flag)) throw usageFailure(`${flag} is empty; ${emptyAdvice(command, flag)}`);
-      if (text?.match(/^--[a-z]/) && !process.argv.includes(`${flag}=${text}`)) {
+      if (text && isFlagOf(command, text) && !process.argv.includes(`${flag}=${text}`)) {
         throw usageFailure(
           `${flag} has no value, because another flag follows it; if that is its value, use ${flag}=VALUE`,
         );

@@ -113,8 +113,9 @@ test("an application's NORIKV_URL stops only a command that would connect to the
   await connect();
 });
 
-test('a flag is no value, unless it follows an equals sign', () => {
+test('a flag of the command is no value, unless it follows an equals sign', () => {
   expect(() => flagsAfter(['delete'], '--prefix', '--dry-run')).toThrow('--prefix has no value');
+  expect(flagsAfter(['lock'], '--value', '--verbose --port=80')).toMatchObject({ value: '--verbose --port=80' });
   vi.spyOn(process, 'argv', 'get').mockReturnValueOnce(['--prefix=--dry-run']);
   expect(flagsAfter(['delete'], '--prefix=--dry-run')).toMatchObject({ prefix: '--dry-run' });
 });

@@ -52,6 +52,8 @@ test.each([
   ['scan --prefix t:* --count', /^0/],
   ['scan --start= --after= --end= --count', /^5/],
   ['scan --start z --end a --limit Infinity --count', /^0/],
+  ['scan --start z --end a', /^$/],
+  ['delete --start z --end a', /^OK 0 deleted/],
   ['put dash \u2014if-absent --ttl 0.5ms', /^OK/],
   ['scan --prefix star*', /^star\*\tv\n$/],
 ])('%s', async (line, output) => expect(await run(...line.split(' '))).toMatch(output));

@@ -33,7 +33,7 @@ export const keyOf = <T extends Bytes>(key: T): T =>
   typeof key === 'string' ? ((key as string & { toWellFormed(): string }).toWellFormed() as T) : key;
 
 /** abstract-level's `utf8` encoding treats values alike. */
-export const storedValueOf: typeof keyOf = keyOf;
+export const storedValueOf = <T extends Bytes>(value: T): T => keyOf(value);
 
 /** Copies an argument if it is bytes, which the caller may modify or transfer. */
 export const ownBytes = <T>(given: T): T => (isBytes(given) ? (Uint8Array.prototype.slice.call(given) as T) : given);

@@ -34,7 +34,7 @@ if (set?.startsWith('prepared-') === true && !existsSync(join(FOLDER, `${set}.br
   await withDirectory(async (dir) => {
     await prepare(dir, 'db1.internal', 'db2.internal', 'db3=127.0.0.3');
     writeFileSync(join(dir, 'backup.token'), generateToken().text, { mode: 0o600 });
-    const { nodes } = await prepare(dir, '--bootstrap', 'never', '--backup-to', '/mnt/backups/norikv');
+    const { nodes } = await prepare(dir, '--backup-to', '/mnt/backups/norikv');
     const files = filesOf(dir).map((file) => ({ ...file, text: file.text.replaceAll(dir, '/prepared') }));
     mkdirSync(FOLDER, { recursive: true });
     writeFileSync(join(FOLDER, `${set}.br`), brotliCompressSync(JSON.stringify({ nodes, files })));
@@ -50,12 +50,14 @@ test.each(names)('%s: norikv prepare finds the same nodes, and keeps every secre
       mkdirSync(dirname(join(dir, path)), { recursive: true, mode: 0o700 });
       writeFileSync(join(dir, path), text, { mode });
     }
-    expect(await prepare(dir)).toMatchObject({ created: [], nodes });
+    expect(await prepare(dir)).toMatchObject({ created: [], nodes: nodes.map(({ bootstrap: _, ...node }) => node) });
     // The certificates expire a year after they were written.
     const kept = files.filter(
       ({ name: path, text }) => !RENEWED.test(path) && !(path.endsWith('tls.crt') && isDue(text)),
     );
-    expect(filesOf(dir)).toEqual(expect.arrayContaining(kept));
+    expect(filesOf(dir)).toEqual(
+      expect.arrayContaining(kept.map((file) => ({ ...file, text: file.text.replace(/^bootstrap: never\n/m, '') }))),
+    );
     for (const { name: path, text } of files) {
       const now = readFileSync(join(dir, path), 'utf8');
       if (path.endsWith('history')) expect(now.startsWith(text)).toBe(true);

@@ -107,6 +107,8 @@ export const makeGolden = (path: string): Promise<void> =>
     const client = await cluster.client({ timeoutMs: 60_000 });
     const env = { ...cluster.commandEnv, ...keyVariables(keyOfGolden(path)) };
     const store = new DirectoryStore(nodeFileSystem, dir);
+    // Releases up to 0.8.0 refuse this command, and need none.
+    await norikv(['backup', 'init', dir]);
     const rows: Record<string, string[]> = {};
     const backUp = async (id: string, round: number): Promise<void> => {
       await writeRound(client, round);

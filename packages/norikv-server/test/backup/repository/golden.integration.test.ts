@@ -81,9 +81,13 @@ test.each(readdirSync(FOLDER))('%s: is whole, and restores every key and user', 
     }
 
     if (!IS_LONG && set === undefined && !STARTED.includes(name)) return;
-    const restored = await norikv(['restore', store.location, '--data-dir', join(dir, 'data'), '--node-id', 'n1'], {
-      env: keyVariables(keyOfGolden(name)),
-    });
+    const mode = ['--copy', '--users-at', 'latest'];
+    const restored = await norikv(
+      ['restore', store.location, ...mode, '--data-dir', join(dir, 'data'), '--node-id', 'n1'],
+      {
+        env: keyVariables(keyOfGolden(name)),
+      },
+    );
     expect([restored.code, restored.text], restored.stderr).toEqual([0, expect.stringContaining('1 user')]);
     const node = await launchNode(join(dir, 'data'), ['--node-id', 'n1']);
     const lines = await exported(['--endpoints', node.rpc]).finally(() => node.kill());

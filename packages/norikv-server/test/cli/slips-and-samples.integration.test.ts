@@ -22,7 +22,11 @@ beforeAll(async () => {
   for (const key of ['t:1:a', 't:10:b', 't:1:\n', 'star*']) await cluster.client.put(key, 'v');
 }, 30_000);
 
-afterAll(() => cluster.close());
+afterAll(() => {
+  // The `StopSignal` of an import has unreferenced vitest's channel, so the worker could end before it has reported.
+  process.channel?.ref();
+  return cluster.close();
+});
 
 const run = async (...args: string[]): Promise<string> => {
   await buildProgram()

@@ -1,6 +1,6 @@
 // The commands history, undo and usage, as an operator runs them.
 import { once } from 'node:events';
-import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
+import { mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { nodeFileSystem } from 'nori-io';
@@ -225,11 +225,11 @@ test('no deleted key is restored while a node may be of 0.7.0 (rule 26)', async 
 test('below feature level 16, neither undo nor import begins to restore an expiry', async () => {
   const { cwd, env, run } = await start();
   env.NORIKV_ENDPOINTS = await startOn(join(cwd, 'held'), { 'hold-feature-level': '15' });
-  for (const line of ['put t:0 old --ttl 1h', 'export rows.json', 'backup b', 'put t:0 bad', 'backup b'])
-    await run(line);
+  for (const line of ['put t:0 old --ttl 1h', 'backup b', 'put t:0 bad', 'backup b']) await run(line);
   expect(await run('undo --yes --from b --since b1 --until b2 --all', 1)).toMatch(
     /feature level 16.*Nothing was changed/,
   );
+  writeFileSync(join(cwd, 'rows.json'), JSON.stringify({ key: 'k', value: '', expiresAtMs: Date.UTC(2090, 0) }));
   expect(await run('import rows.json', 1)).toMatch(/feature level 16.*Nothing was written/);
 });
 

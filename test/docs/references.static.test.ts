@@ -23,6 +23,9 @@ const OTHERS: ReadonlySet<string> = new Set([
   ...['asarUnpack', 'chunkFormat', 'outputModule', 'serverExternalPackages'],
   ...['setObjectToNumberStrategy', 'ToNumberPolicy', 'LAZILY_PARSED_NUMBER'],
   ...['CacheModule', 'createCache'],
+  // Linters and their rules.
+  ...['no-misused-promises', 'no-floating-promises', 'noMisusedPromises', 'noFloatingPromises'],
+  ...['truthy-bool', 'unused-coroutine', 'FutureReturnValueIgnored'],
   // Jackson.
   ...['readValue', 'writeValueAsString'],
   // Prometheus and OpenTelemetry.

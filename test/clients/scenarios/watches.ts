@@ -26,7 +26,7 @@ const keysOf = (changes: readonly { readonly key: string }[]): string[] => chang
 class ScriptedSession extends Session {
   override async started(options: object) {
     const watch = await super.started(options);
-    if (!('initial' in options) && !watch.batches[0]!.synced) {
+    if (!('initial' in options || 'cursor' in options) && !watch.batches[0]!.synced) {
       await watch.until(({ synced }) => synced);
       watch.batches.shift();
     }

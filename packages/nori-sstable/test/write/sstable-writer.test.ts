@@ -86,6 +86,14 @@ describe('limits', () => {
     expect(table.properties.entries).toBe(0);
   });
 
+  test('reject a lone surrogate, which would be stored as another character', async () => {
+    const { writer } = await newWriter();
+    expect(() => writer.put('a\ud83d', '')).toThrow(code('SSTABLE_INVALID_OPTION'));
+    expect(() => writer.put('a', '\ud83d')).toThrow(code('SSTABLE_INVALID_OPTION'));
+    writer.put('a', '😀');
+    await writer.finish();
+  });
+
   test('reject strings in place of bytes, in the writer and the reader', async () => {
     const { fs, writer } = await newWriter();
     const text = 'user:1' as unknown as Uint8Array;

@@ -99,7 +99,13 @@ const LEASE_MUTANTS: readonly DirectedMutant[] = [
     'watch-without-a-lease',
     leaseReads('until its lease ends'),
     'A leader confirms the position of a watch without its lease.',
-    patch('core/watch/change-reader', 'needsNoBarrier(group)', 'store.leads(group)'),
+    patch('core/changes/replica-changes', 'await groups.reads.barrier(group);', ''),
+  ),
+  directed(
+    'synced-despite-a-part',
+    testsOf('wiring/busy-key.integration')('a watch is not synced while a part'),
+    'A watch is synced although an acknowledged transaction has not written its key (rule 15).',
+    patch('core/watch/change-reader', 'else if (barrier.hasUnresolvedParts)', 'else if (false)'),
   ),
 ];
 
@@ -129,12 +135,6 @@ const EXPIRY_MUTANTS: readonly DirectedMutant[] = [
       "else if (consistency === 'stale_ok') sink.absent(tag);",
       'else if (tag >= 0) sink.absent(tag);',
     ),
-  ),
-  directed(
-    'cursor-before-the-activation',
-    expiries('resumes only after their activation'),
-    'A watch with expiries resumes from a cursor after which keys have expired without an event (rule 16).',
-    patch('core/watch/change-reader', 'after.index < firstIndex', 'false'),
   ),
   directed(
     'read-without-an-event',

@@ -85,7 +85,7 @@ export const WHOLE_TRANSACTION_MUTANTS: readonly DirectedMutant[] = [
     'watch-activates-no-copies',
     watches('activates the copies'),
     'A leader that has not learned the level may still log a decision without copies.',
-    patch('core/watch/change-reader', 'ranges, parts).then', 'ranges).then'),
+    patch('core/watch/change-reader', 'deadlineMs, ranges, parts)', 'deadlineMs, ranges)'),
   ),
   directed(
     'late-decision-lacks-copies',

@@ -7,6 +7,7 @@ import { describeTolerance } from '../core/monitoring/group-summary.js';
 import { isProgress, mergeProblems } from '../core/monitoring/merge.js';
 import { describeOldKey, mergeOldKeys } from '../core/monitoring/old-keys.js';
 import { distinctHosts, hostOf } from '../domain/cluster/hosts.js';
+import { toHex } from '../domain/codec/hex.js';
 import { NO_KEY } from '../ports/encryption.js';
 import type { Problem } from '../ports/monitoring.js';
 import { callAdmin, readView } from './admin.js';
@@ -48,7 +49,8 @@ export const statusCommand = (): Command =>
         return reportSafeToStop(session, trimmed(flags.safeToStop), !flags.skipRestartCheck);
       }
       if (flags.skipRestartCheck) throw usageFailure('--skip-restart-check needs --safe-to-stop');
-      const results = await (flags.cluster ? queryCluster(session) : queryAll(session));
+      const given = await queryAll(session);
+      const results = flags.cluster ? await queryCluster(session, given) : given;
       if (session.output === 'json') await writeJson(results.map(resultObject));
       else {
         const sections = results.filter((result) => 'status' in result || results.length > 1).map(resultText);
@@ -60,6 +62,7 @@ export const statusCommand = (): Command =>
             problemsText(results),
         );
       }
+      checkOneCluster(given);
       const critical = flags.failOnCritical ? problemsOf(results).find(({ isCritical }) => isCritical) : undefined;
       if (critical !== undefined) throw new CommandFailure(critical.code, critical.message);
       const failed = results.find((result) => 'code' in result || !result.status.ready);
@@ -67,6 +70,17 @@ export const statusCommand = (): Command =>
       if ('code' in failed) throw new CommandFailure(failed.code, `${failed.endpoint}: ${failed.message}`);
       throw new CommandFailure('UNAVAILABLE', `${failed.endpoint}: the node is not ready.`);
     });
+
+/** Two clusters can each be healthy, but a client of these endpoints would reach either. @throws CommandFailure */
+const checkOneCluster = (results: readonly NodeResult[]): void => {
+  const members = results.flatMap((result) =>
+    'status' in result && result.status.clusterId.length > 0 ? { ...result, id: toHex(result.status.clusterId) } : [],
+  );
+  const clusters = Map.groupBy(members, ({ id }) => id);
+  if (clusters.size <= 1) return;
+  const lists = Array.from(clusters, ([id, own]) => `${own.map(({ endpoint }) => endpoint).join(', ')} to ${id}`);
+  throw new CommandFailure('CLUSTER_MISMATCH', `The endpoints belong to different clusters: ${lists.join('; ')}.`);
+};
 
 const reportSafeToStop = async (session: SessionOptions, nodeId: string, checksRestart: boolean): Promise<void> => {
   const { reasons, unchecked, failureTolerance } = await checkSafeToStop(session, nodeId, {
@@ -100,8 +114,8 @@ const queryAll = async (session: SessionOptions): Promise<NodeResult[]> => {
 };
 
 /** One result for each node. It prefers a given endpoint, because an advertised address may be out of reach. */
-export const queryCluster = async (session: SessionOptions): Promise<NodeResult[]> => {
-  const [view, given] = await Promise.all([readView(session), queryAll(session)]);
+export const queryCluster = async (session: SessionOptions, known?: NodeResult[]): Promise<NodeResult[]> => {
+  const [view, given] = await Promise.all([readView(session), known ?? queryAll(session)]);
   const query = async (nodeId: string): Promise<NodeResult> => {
     const isOwn = (result: NodeResult): boolean =>
       'status' in result &&

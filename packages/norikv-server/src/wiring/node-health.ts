@@ -10,7 +10,7 @@ import {
 import { machineMemory } from '../config/machine-memory.js';
 import type { ProcessMemory } from '../config/memory-budget.js';
 import type { NodeConfig } from '../config/node-config.js';
-import { INIT_ADVICE, type InitRequests, NO_CLUSTER } from '../core/cluster/init-requests.js';
+import { INIT_ADVICE, type InitRequests, MOUNT_ADVICE, NO_CLUSTER } from '../core/cluster/init-requests.js';
 import { ClusterWatcher } from '../core/monitoring/cluster-watcher.js';
 import { NOT_ENCRYPTED } from '../core/monitoring/encryption-monitor.js';
 import { healthGauges } from '../core/monitoring/health-gauges.js';
@@ -299,7 +299,8 @@ export class NodeHealth {
     if (progress !== undefined) return progress;
     if (this.#deps.init.wait !== undefined) return `${NO_CLUSTER}. ${INIT_ADVICE}`;
     if (opened === undefined || cluster === undefined) {
-      return 'The node is starting and does not belong to a cluster yet';
+      const advice = this.#deps.init.hasStartedEmpty ? `. ${MOUNT_ADVICE}` : '';
+      return `The node is starting and does not belong to a cluster yet${advice}`;
     }
     const refusal = this.#refusal() ?? this.#diskOrLinkFault();
     if (refusal !== undefined) return refusal;

@@ -94,6 +94,13 @@ test('no request to a node goes through the global agent, which may use a proxy'
   expect(request).not.toHaveBeenCalled();
 }, 30_000);
 
+test('status fails for endpoints of different clusters', { timeout: 60_000 }, async () => {
+  const other = await startTestCluster({ nodes: 1 });
+  onTestFinished(() => other.close());
+  for (const flags of [[], ['--cluster']])
+    expect(await run('status', ...flags, '--endpoints', other.endpoints[0])).toContain('CLUSTER_MISMATCH');
+});
+
 test('a sample names the busy key and its conflicts', { timeout: 90_000 }, async () => {
   const db = cluster.client;
   let isOver = false;

@@ -41,6 +41,16 @@ test('nodes that restart on empty volumes wait, and name the command and the vol
   }
 });
 
+test('so do two such nodes that the third cannot admit', async () => {
+  await cluster.bootstrap();
+  for (const id of ['n1', 'n2']) cluster.nodes[id]!.kill();
+  const nodes = await start(['n1', 'n2']);
+  await pass(35_000);
+  const advice = expect.stringContaining('mount its data volume');
+  for (const { service } of nodes)
+    expect(service.status()).toMatchObject({ reasons: [advice], problems: [{ code: 'JOIN_STUCK', advice }] });
+});
+
 test.each([[['n1']], [['n3']], [['n2', 'n2', 'n3']]])('requests to %j create one cluster, once', async (asked) => {
   const nodes = await start(IDS);
   const created = await cluster.settle(Promise.all(asked.map((id) => init(id))));

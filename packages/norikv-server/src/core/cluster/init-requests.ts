@@ -7,7 +7,9 @@ import { abortable, within } from '../time/waiting.js';
 export const NO_CLUSTER = 'The node has no data and has found no cluster';
 export const INIT_ADVICE =
   'To create a new cluster, run `norikv init` once. If the cluster has run before, do not: an unmounted data volume ' +
-  'looks the same, so check the volumes, and start the other nodes';
+  'looks the same, so mount the volumes, restart their nodes, and start the other nodes';
+/** The same for a node without data that has found its cluster, and waits for the members to admit it. */
+export const MOUNT_ADVICE = 'This node has no data. If it has run before, mount its data volume and restart it';
 
 interface OpenRequest {
   readonly outcome: PromiseWithResolvers<string>;
@@ -35,6 +37,8 @@ export class InitRequests {
   readonly #open = new Set<OpenRequest>();
   #clusterId: string | undefined;
   #wait: ClusterWait | undefined;
+  /** The node had no data when it found its cluster. */
+  hasStartedEmpty = false;
   /** Called when a request arrives or ends. */
   onChange: () => void = () => {};
 
@@ -95,6 +99,7 @@ export class InitRequests {
   /** The node has found its cluster. */
   onCluster(clusterId: string): void {
     this.#clusterId = clusterId;
+    this.hasStartedEmpty = this.#wait !== undefined;
     this.#wait = undefined;
     for (const { outcome, hasSeenVacancy } of this.#open) {
       if (hasSeenVacancy) outcome.resolve(clusterId);

@@ -3,7 +3,7 @@ import type { Gauge, Meter } from 'nori-observe';
 import { isMainWorker } from '../../domain/cluster/hosts.js';
 import type { Logger } from '../../ports/logger.js';
 import type { Problem } from '../../ports/monitoring.js';
-import { INIT_ADVICE, type InitRequests, NO_CLUSTER } from '../cluster/init-requests.js';
+import { INIT_ADVICE, type InitRequests, MOUNT_ADVICE, NO_CLUSTER } from '../cluster/init-requests.js';
 import type { ProblemCode } from './condition.js';
 
 const STUCK_MS = 30_000;
@@ -16,7 +16,7 @@ export interface JoinMonitorDependencies {
   readonly gossipPort: number;
   /** The setting. Empty: the node advertises the address that it listens at. */
   readonly peerAdvertise: string;
-  readonly init: Pick<InitRequests, 'wait'>;
+  readonly init: Pick<InitRequests, 'wait' | 'hasStartedEmpty'>;
   readonly clock: Clock;
   readonly meter: Meter;
   readonly logger: Logger;
@@ -59,10 +59,11 @@ export class JoinMonitor {
   }
 
   #report(sinceMs: number): void {
-    const { nodeId, peerPort, gossipPort, peerAdvertise, logger } = this.#deps;
+    const { nodeId, peerPort, gossipPort, peerAdvertise, init, logger } = this.#deps;
     const port = (name: string, number: number): string => `${name} port${number === 0 ? '' : ` ${number}`}`;
     const message = `This node has waited for more than ${STUCK_MS / 1000} s to join the cluster.`;
     const advice =
+      (init.hasStartedEmpty ? `${MOUNT_ADVICE}. ` : '') +
       `Check that the other nodes are running, and that the firewall admits them to its ${port('peer', peerPort)} ` +
       `(TCP) and ${port('gossip', gossipPort)} (TCP and UDP). ` +
       (peerAdvertise === ''

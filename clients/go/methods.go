@@ -207,7 +207,7 @@ func putOf(key string, value []byte, options []PutOption) Operation {
 	if put.row.keepsTTL && put.row.hasTTLOption() {
 		put.err = invalid("TTL and KeepTTL are mutually exclusive")
 	}
-	if put.row.hasExpiry && (put.row.keepsTTL || put.row.hasTTLOption()) {
+	if (put.row.hasExpiry && put.row.keepsTTL) || (put.row.newExpiryMs > 0 && put.row.ttlMs > 0) {
 		put.err = invalid("ExpiresAt, TTL and KeepTTL are mutually exclusive")
 	}
 	return put

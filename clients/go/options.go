@@ -59,7 +59,7 @@ func TTL(ttl time.Duration) PutOption {
 
 // ExpiresAt makes the key of a put or an update expire at this time, by the cluster's clock. If the time has passed, the
 // put still replaces the old value, and the key is then absent. The zero time means no expiry, as it does in an [Entry].
-// It excludes [TTL] and [KeepTTL].
+// It excludes [KeepTTL], and any other time excludes a [TTL] but [NoExpiry].
 func ExpiresAt(at time.Time) PutOption {
 	return putOption(func(r *row) error {
 		var ms uint64

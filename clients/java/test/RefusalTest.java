@@ -157,6 +157,16 @@ final class RefusalTest {
     }
   }
 
+  static void ofTwoBoundsTheNarrowerApplies(ScriptedNode node) {
+    try (NoriClient db = Checks.builder(node).connect()) {
+      Scan narrow = db.withTimeout(java.time.temporal.ChronoUnit.FOREVER.getDuration()).scan().after("c").before("e");
+      for (Scan same : List.of(narrow.from("b").from("c").after("").before("f"),
+          db.scan().from("c").before("f").after("c").before("e"))) {
+        check(same.rangeToDelete().build().equals(narrow.rangeToDelete().build()), "the range stays narrow");
+      }
+    }
+  }
+
   static void errorsHaveTheirKeyButQuoteNoKeyOrValue(ScriptedNode node) {
     node.onRow = row -> row.refuse(Code.PERMISSION_DENIED);
     ValueCodec<Long> longs = ValueCodec.of(Object::toString, Long::valueOf);

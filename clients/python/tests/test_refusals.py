@@ -149,6 +149,8 @@ class RefusalsTest(unittest.TestCase):
     def test_an_expiry_is_unix_seconds_or_a_datetime_with_a_zone(self) -> None:
         for given, ms in ((1_800_000_000.123, 1_800_000_000_123), (datetime.fromtimestamp(2, UTC), 2000), (-5, 1)):
             self.assertEqual(norikv.Put("a", "", expires_at=given).expires_at_ms, ms)
+        last = norikv.Put("a", "", expires_at=datetime.max.replace(tzinfo=UTC))
+        self.assertEqual(last.expires_at_ms, 253_402_300_799_999)
         self.assertRaises(TypeError, norikv.Put, "a", "", expires_at=datetime.now())
         for options in ({"expires_at": 1.8e12}, {"expires_at": math.nan}, {"expires_at": 1, "ttl": 1}):
             self.assertRaises(norikv.InvalidArgumentError, norikv.Put, "a", "", **options)

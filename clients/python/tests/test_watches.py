@@ -112,7 +112,7 @@ class WatchesTest(unittest.TestCase):
 
     def test_closing_or_dropping_a_watch_ends_its_stream(self) -> None:
         (closed, first), (dropped, second) = self.open(), self.open()
-        self.assertIsNone(closed.poll(0.001))
+        self.assertEqual([closed.poll(0.001), closed.poll(0)], [None, None])
         with ThreadPoolExecutor(1) as consumer:
             rest = consumer.submit(list, closed)
             closed.close()

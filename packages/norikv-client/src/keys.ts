@@ -208,8 +208,8 @@ export const keyFormat = <const Layout extends readonly (string | KeyPart<unknow
     const { from, to, before } = bounds;
     if (part === tag && (from ?? to ?? before) !== undefined)
       throw invalidArgument('A tag has no order, so it takes no bounds');
-    const lowest = from === undefined ? part.lowest : part.encode(from);
-    const highest = to === undefined ? part.highest : part.encode(to);
+    const lowest = from === undefined || from === Number.NEGATIVE_INFINITY ? part.lowest : part.encode(from);
+    const highest = to === undefined || to === Number.POSITIVE_INFINITY ? part.highest : part.encode(to);
     // The keys with a value of the last part are one key. Otherwise they continue with ':', which ';' follows.
     const [first, beyond] = values.length + 1 === parts.length ? ['', '\0'] : [':', ';'];
     const bound = (encoded: string | undefined, suffix: string): string | undefined =>

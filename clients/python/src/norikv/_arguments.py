@@ -153,7 +153,7 @@ def to_expires_at(given: UnixTime | None, ttl: Seconds | None, keep_ttl: bool) -
     seconds = given.timestamp() if isinstance(given, datetime) and given.utcoffset() is not None else given
     if not isinstance(seconds, (int, float)) or isinstance(seconds, bool):
         raise TypeError(f"expires_at must be Unix seconds or a datetime with a time zone, not {given!r}")
-    if -math.inf < seconds < _YEAR_10000:
+    if -math.inf < seconds <= _YEAR_10000:
         # Rounding to the nearest restores the milliseconds of an entry's expires_at.
         return min(max(1, round(seconds * 1000)), _YEAR_10000 * 1000 - 1)
     raise InvalidArgumentError(

@@ -7,6 +7,7 @@ import math
 import weakref
 from collections import deque
 from collections.abc import Callable, Coroutine, Generator
+from datetime import timedelta
 from typing import Any
 
 from ._arguments import to_timeout
@@ -21,6 +22,12 @@ _BURST_INTERVAL = 0.002
 
 def deadline_after(timeout: Seconds | None) -> float:
     return math.inf if timeout is None else monotonic() + to_timeout("timeout", timeout)
+
+
+def poll_deadline(timeout: Seconds) -> float:
+    """A poll without time left returns only what has already arrived."""
+    seconds = timeout.total_seconds() if isinstance(timeout, timedelta) else timeout
+    return monotonic() if isinstance(seconds, (int, float)) and seconds <= 0 else deadline_after(timeout)
 
 
 def wait(notifier: Notifier, condition: Callable[[], bool], deadline: float = math.inf) -> bool:

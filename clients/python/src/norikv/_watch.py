@@ -13,7 +13,7 @@ from ._feed import Feed
 from ._options import explained
 from ._process import this_process
 from ._types import Seconds
-from ._waiting import deadline_after, wait, wait_async
+from ._waiting import poll_deadline, wait, wait_async
 
 
 class _Consumer:
@@ -74,7 +74,7 @@ class Watch(_Consumer):
     @explained
     def poll(self, timeout: Seconds) -> WatchBatch | None:
         """Returns the next batch, or ``None`` if there is none within ``timeout`` or the watch is closed."""
-        return self._next(deadline_after(timeout))
+        return self._next(poll_deadline(timeout))
 
     def _next(self, deadline: float) -> WatchBatch | None:
         feed = self._started()
@@ -131,7 +131,7 @@ class AsyncWatch(_Consumer):
     @explained
     async def poll(self, timeout: Seconds) -> WatchBatch | None:
         """Returns the next batch, or ``None`` if there is none within ``timeout`` or the watch is closed."""
-        return await self._next(deadline_after(timeout))
+        return await self._next(poll_deadline(timeout))
 
     async def _next(self, deadline: float) -> WatchBatch | None:
         feed = self._started()

@@ -101,7 +101,7 @@ export const toMaxStaleness = ({ consistency, maxStalenessMs }: FreshnessOptions
 
 /** Returns the time to live, or 0 for none. */
 export const toTtl = (ttlMs: number | undefined): number =>
-  ttlMs === undefined ? 0 : toDuration('ttlMs', ttlMs, 1, LIMITS.integerMax);
+  ttlMs === undefined || ttlMs === Number.POSITIVE_INFINITY ? 0 : toDuration('ttlMs', ttlMs, 1, LIMITS.integerMax);
 
 /** Returns whether a put keeps the key's expiry. */
 export const toKeepTtl = (keepTtl: boolean | null | undefined, ttlMs: number | null | undefined): boolean => {
@@ -117,7 +117,9 @@ export const toExpiresAt = ({
   keepTtl,
 }: Pick<UpdateOptions, 'expiresAtMs' | 'ttlMs' | 'keepTtl'>): number | undefined => {
   if (expiresAtMs === undefined) return undefined;
-  if (keepTtl || ttlMs !== undefined) throw invalidArgument('expiresAtMs, ttlMs and keepTtl are mutually exclusive');
+  if (keepTtl || (ttlMs ?? undefined) !== undefined)
+    throw invalidArgument('expiresAtMs, ttlMs and keepTtl are mutually exclusive');
+  if (expiresAtMs === Number.POSITIVE_INFINITY) return undefined;
   if (Number.isFinite(expiresAtMs) && expiresAtMs <= LIMITS.expiresAtMsMax) return Math.max(1, Math.ceil(expiresAtMs));
   throw invalidArgument(
     `expiresAtMs is ${valueText(expiresAtMs)}; expected a number of Unix milliseconds before the year 10000, as from date.getTime()`,

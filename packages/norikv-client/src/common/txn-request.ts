@@ -22,7 +22,8 @@ const toIncrement = (key: Uint8Array, { by = 1, min, max, ttlMs }: Increment): T
   const isNumber = typeof by !== 'bigint';
   const toBound = (name: string, bound: unknown, unbounded: number, fallback: bigint): bigint | undefined => {
     if (bound === undefined || bound === unbounded) return isNumber ? fallback : undefined;
-    const value = toInt64(name, bound);
+    // A counter is whole, so a bound with a fraction means the nearest integer within it.
+    const value = toInt64(name, typeof bound === 'number' ? (unbounded > 0 ? Math.floor : Math.ceil)(bound) : bound);
     if (!isNumber || (value >= SAFE_MIN && value <= SAFE_MAX)) return value;
     throw invalidArgument(`${name} is ${valueText(bound)}, beyond the exact range of a number; pass a bigint as by`);
   };

@@ -232,6 +232,9 @@ test('a computed duration may have a fraction, and a limit may be infinite', asy
   const unbounded = { by: undefined, min: Number.NEGATIVE_INFINITY, max: Number.POSITIVE_INFINITY };
   const convert = (options) => txnConverter(unpooledRows)({ writes: [{ type: 'increment', key: 'n', ...options }] });
   expect(convert(unbounded)).toEqual(convert({}));
+  expect(convert({ min: -0.5, max: 22.5 })).toEqual(convert({ min: 0, max: 22 }));
+  for (const never of [{ ttlMs: Number.POSITIVE_INFINITY }, { expiresAtMs: Number.POSITIVE_INFINITY }])
+    expect(unpooledRows.putRow('k', 'v', never)).toEqual(unpooledRows.putRow('k', 'v', {}));
   expect(() => convert({ max: Number.NEGATIVE_INFINITY })).toThrow('max is');
 });
 

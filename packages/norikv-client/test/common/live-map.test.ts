@@ -30,6 +30,15 @@ test('serves the former keys during a reload, and then swaps them at once', asyn
   expect(() => map.size).toThrow('was closed');
 });
 
+test('is stale after a blocked event loop, before any timer has fired', async () => {
+  const { client, map } = await open([change('put', 'a')]);
+  client.pausedMs += 2_000;
+  expect(map.stale).toBe(false);
+  client.pausedMs += 2_000;
+  expect(map.stale).toBe(true);
+  map.close();
+});
+
 test('a permanent error is reported once, and every read then throws it', async () => {
   const onError = vi.fn();
   const { client, map, seen } = await open([change('put', 'a')], { onError });

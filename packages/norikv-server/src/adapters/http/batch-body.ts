@@ -60,7 +60,7 @@ const toOperation = (given: unknown): BatchOperation => {
   const parameters = new Map<string, string>();
   for (const name of PARAMETERS[kind]) {
     const value = fields.get(jsonName(name));
-    if (value === null && name === unset) continue;
+    if (value === null && (name === unset || !name.startsWith('if_'))) continue;
     if (value !== undefined) parameters.set(name, parameterText(jsonName(name), value));
   }
   const key = bytesOf(fields, 'key');

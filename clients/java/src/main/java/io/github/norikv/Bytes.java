@@ -57,4 +57,10 @@ final class Bytes {
     if (millis >= 1 && millis < 1L << 53) return millis;
     throw NoriException.invalid("The " + name + " is " + duration + "; it must be at least 1 ms and below 2^53 ms");
   }
+
+  /** A longer timeout than the protocol allows, such as that of {@code ChronoUnit.FOREVER}, becomes its 49 days. */
+  static long timeoutMillis(Duration timeout) {
+    Duration longest = Duration.ofMillis(0xffff_ffffL);
+    return millis("timeout", timeout.compareTo(longest) > 0 ? longest : timeout);
+  }
 }

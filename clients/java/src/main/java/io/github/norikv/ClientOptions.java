@@ -39,7 +39,7 @@ abstract class ClientOptions {
    * @return this builder
    */
   public Builder timeout(Duration timeout) {
-    timeoutMs = Bytes.millis("timeout", timeout);
+    timeoutMs = Bytes.timeoutMillis(timeout);
     return (Builder) this;
   }
 
@@ -50,7 +50,7 @@ abstract class ClientOptions {
    * @return this builder
    */
   public Builder connectTimeout(Duration timeout) {
-    connectTimeoutMs = Bytes.millis("timeout", timeout);
+    connectTimeoutMs = Bytes.timeoutMillis(timeout);
     return (Builder) this;
   }
 

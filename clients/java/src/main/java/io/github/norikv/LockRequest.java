@@ -84,6 +84,6 @@ public final class LockRequest {
    * @return a copy with this limit
    */
   public LockRequest timeout(Duration timeout) {
-    return new LockRequest(key, value, ttlMs, Bytes.millis("timeout", timeout));
+    return new LockRequest(key, value, ttlMs, Bytes.timeoutMillis(timeout));
   }
 }

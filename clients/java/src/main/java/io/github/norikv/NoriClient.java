@@ -70,7 +70,7 @@ public final class NoriClient implements AutoCloseable {
    */
   @CheckReturnValue
   public NoriClient withTimeout(Duration timeout) {
-    return new NoriClient(session, Bytes.millis("timeout", timeout), consistency, maxAttempts);
+    return new NoriClient(session, Bytes.timeoutMillis(timeout), consistency, maxAttempts);
   }
 
   /**

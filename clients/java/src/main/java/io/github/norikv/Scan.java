@@ -93,62 +93,79 @@ public final class Scan implements Iterable<Entry> {
 
   /**
    * Sets an inclusive lower bound.
+   * A narrower bound of this scan remains.
    *
    * @param key the bound
    * @return the modified scan
    */
   public Scan from(String key) {
-    return with(request.toBuilder().setStart(Bytes.of(key)).setStartExclusive(false));
+    return withStart(Bytes.of(key), false);
   }
 
   /**
    * Sets an inclusive lower bound.
+   * A narrower bound of this scan remains.
    *
    * @param key the bound
    * @return the modified scan
    */
   public Scan from(byte[] key) {
-    return with(request.toBuilder().setStart(Bytes.of(key)).setStartExclusive(false));
+    return withStart(Bytes.of(key), false);
   }
 
   /**
    * Sets an exclusive lower bound, for example to resume after the last key of another scan.
+   * A narrower bound of this scan remains.
    *
    * @param key the bound
    * @return the modified scan
    */
   public Scan after(String key) {
-    return with(request.toBuilder().setStart(Bytes.of(key)).setStartExclusive(true));
+    return withStart(Bytes.of(key), true);
   }
 
   /**
    * Sets an exclusive lower bound.
+   * A narrower bound of this scan remains.
    *
    * @param key the bound
    * @return the modified scan
    */
   public Scan after(byte[] key) {
-    return with(request.toBuilder().setStart(Bytes.of(key)).setStartExclusive(true));
+    return withStart(Bytes.of(key), true);
   }
 
   /**
    * Sets an exclusive upper bound.
+   * A narrower bound of this scan remains.
    *
    * @param key the bound
    * @return the modified scan
    */
   public Scan before(String key) {
-    return with(request.toBuilder().setEnd(Bytes.of(key)));
+    return withEnd(Bytes.of(key));
   }
 
   /**
    * Sets an exclusive upper bound.
+   * A narrower bound of this scan remains.
    *
    * @param key the bound
    * @return the modified scan
    */
   public Scan before(byte[] key) {
-    return with(request.toBuilder().setEnd(Bytes.of(key)));
+    return withEnd(Bytes.of(key));
+  }
+
+  private Scan withStart(ByteString start, boolean isExclusive) {
+    int order = request.hasStart() ? Bytes.ORDER.compare(start, request.getStart()) : 1;
+    if (order < 0 || order == 0 && !isExclusive) return this;
+    return with(request.toBuilder().setStart(start).setStartExclusive(isExclusive));
+  }
+
+  private Scan withEnd(ByteString end) {
+    if (request.hasEnd() && Bytes.ORDER.compare(end, request.getEnd()) >= 0) return this;
+    return with(request.toBuilder().setEnd(end));
   }
 
   /**

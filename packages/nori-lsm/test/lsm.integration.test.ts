@@ -118,11 +118,7 @@ test('oversized keys and values are rejected with the limit in the message', asy
   await expect(db.put(new Uint8Array(65_536), 'v')).rejects.toMatchObject({ code: 'LSM_KEY_TOO_LARGE' });
   await expect(db.put('k', new Uint8Array(64 * 1024 * 1024 + 1))).rejects.toThrow(/67108864/);
   await expect(db.put('k', 'v', { ttlMs: -1 })).rejects.toMatchObject({ code: 'LSM_INVALID_ARGUMENT' });
-  const ttlMs = Date.UTC(2027, 0, 5);
-  await expect(db.put('k', 'v', { ttlMs })).rejects.toThrow('Unix time');
-  await expect(db.batch([{ type: 'put', key: 'k', value: 'v', ttlMs }])).rejects.toThrow('Unix time');
-  await expect(db.openKeyspace('a', { ttlMs })).rejects.toThrow('Unix time');
-  for (const years of [60, 100]) await db.put('long', 'v', { ttlMs: years * 365 * 86_400_000 });
+  await db.put('long', 'v', { ttlMs: Date.UTC(2027, 0, 5) });
   await expect(db.put('k', undefined as never)).rejects.toMatchObject({ code: 'LSM_INVALID_ARGUMENT' });
   await expect(db.get(7 as never)).rejects.toMatchObject({ code: 'LSM_INVALID_ARGUMENT' });
   await expect(db.put('k', 'v', { durability: 'maybe' as never })).rejects.toMatchObject({

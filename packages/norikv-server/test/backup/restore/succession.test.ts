@@ -95,7 +95,7 @@ describe('a destination', () => {
     await expect(site.backUp(FIRST)).rejects.toMatchObject(foreign('--take-over'));
     await expect(site.backUp(SIBLING)).rejects.toMatchObject(foreign('--take-over'));
     for (const intent of ['continue', 'take-over', 'recover']) {
-      await expect(site.backUp(COPY, intent)).rejects.toMatchObject(foreign('without --replace'));
+      await expect(site.backUp(COPY, intent)).rejects.toMatchObject(foreign('with --copy'));
     }
     expect(await site.listed()).toBe('first b1, second b2');
   });

@@ -19,6 +19,7 @@ import { type SessionOptions, withClient } from '../../src/cli/session.js';
 import { type RunningNode, startNode } from '../../src/node.js';
 import { silentLogger } from '../../src/ports/logger.js';
 import { testConfig } from '../../src/testing/test-config.js';
+import { createdDisk } from '../cluster/created-disk.js';
 
 const WAIT = { timeout: 60_000, interval: 200 };
 const SLOW = { timeout: 120_000 };
@@ -41,8 +42,8 @@ const startNodes = async (ids: readonly string[], caDir: string, advertised: rea
     configs.push({ ...config, replicationGroups: 12, rpcAdvertise: advertised[at] ?? '' });
   }
   return Promise.all(
-    configs.map((config) => {
-      const fs = new MemoryFileSystem();
+    configs.map(async (config) => {
+      const fs = await createdDisk(config);
       return startNode(config, { logger: silentLogger, fs, executor: inlineExecutor(fs) });
     }),
   );

@@ -27,6 +27,7 @@ import { type RunningNode, startNode } from '../../src/node.js';
 import type { BackupNode, BackupSource, LogEntry, LogPosition } from '../../src/ports/backup.js';
 import { silentLogger } from '../../src/ports/logger.js';
 import { testConfig } from '../../src/testing/test-config.js';
+import { createdDisk } from '../cluster/created-disk.js';
 
 const WAIT = { timeout: 30_000, interval: 50 };
 const SLOW = { timeout: 60_000 };
@@ -99,7 +100,7 @@ beforeAll(async () => {
   const certsDirs: string[] = [];
   for (const id of IDS) certsDirs.push(await writeNodeDirectory(dir, id));
   const started = (await configsOf(IDS, certsDirs)).map(async (config) => {
-    const fs = new MemoryFileSystem();
+    const fs = await createdDisk(config);
     members.set(config.nodeId, { config, fs, node: await start(config, fs) });
   });
   await Promise.all(started);

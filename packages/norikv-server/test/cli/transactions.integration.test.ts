@@ -85,7 +85,8 @@ test('every way to put can keep the expiry, with the conditions of a put', async
   const txn = (value: string, more = {}) =>
     JSON.stringify({ writes: [{ type: 'put', key: 'kept', value, keepTtl: true, ...more }] });
   const batch = (value: string) => JSON.stringify([{ op: 'put', key: 'kept', value, keepTtl: true }]);
-  expect(await put('&if_absent=true')).toMatch(/^200 {"version"/);
+  expect(await put('')).toMatch(/^412 .*no TTL to keep/);
+  await run('put', 'kept', 'x');
   expect(await state()).toEqual(['x', null]);
   await run('touch', 'kept', '--ttl', '1h');
   const [, expiry] = await state();
@@ -143,7 +144,7 @@ test('the CLI and REST report the same results and rejections', async () => {
   });
   expect(await run('txn', txn)).toMatch(/^absent\t\{a\}1\nput\t\{a\}1\t\d+\.\d+\nincrement\t\{a\}2\t7\n$/);
   const [json, failure] = (await run('txn', txn, '-o', 'json')).split('\n');
-  expect(failure).toMatch(/^8 norikv: TXN_REJECTED: checks\[0\] failed: the key \{a\}1 has version/);
+  expect(failure).toMatch(/^8 norikv: TXN_REJECTED: checks\[0\] failed: the key has version .* Key: \{a\}1$/);
   expect(JSON.parse(json!).failed).toEqual({ reason: 'check', index: 0, key: '{a}1' });
   expect(await post('/txn', txn)).toEqual({ status: 412, ...JSON.parse(json!) });
   const reads = '{"reads":["{a}1","{a}3"]}';

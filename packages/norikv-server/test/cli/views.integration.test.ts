@@ -83,11 +83,11 @@ describe('snapshots over REST', () => {
     }
   });
 
-  test('a page that has lost its snapshot names the last key and the way without one', async () => {
+  test('a page that has lost its snapshot names the way without one', async () => {
     await put('', 'lost:1', 'lost:2');
     const { view, next } = await get('/kv/?prefix=lost:&limit=1');
     await send('DELETE', `/view?view=${view}`);
-    expect(await get(next)).toMatchObject({ status: 410, message: expect.stringMatching(/lost:1.*snapshot=false/) });
+    expect(await get(next)).toMatchObject({ status: 410, message: expect.stringMatching(/last key.*snapshot=false/) });
   });
 
   test('a count of several pages has one instant, and starts again if it loses that', async () => {
@@ -392,7 +392,7 @@ describe('scan and export', () => {
     const { child, ended } = await stalled('scan');
     await send('DELETE', `/view?view=${lastScannedView()}`);
     const [last] = (await text(child.stdout)).slice(0, -1).split('\n').at(-1).split('\t');
-    expect(await ended).toEqual([9, expect.stringMatching(`key "?${last}"?\\. .* with --no-snapshot`)]);
+    expect(await ended).toEqual([9, expect.stringMatching(`--after ${last} --no-snapshot`)]);
   });
 
   test('an export that loses its snapshot fails, and its output cannot be imported', async () => {

@@ -255,7 +255,8 @@ test('1,000 slow scans of one user complete after 15 minutes, and abandoned ones
   await launch('gather', 1);
   const pages = [];
   for (let round = 0; round < 11; round++) {
-    pages.push(...(await c.settle(Promise.all(Array.from({ length: 100 }, () => first('n1', { limit: 1 }))))));
+    const options = { limit: 1, mayBeAbandoned: round === 10 };
+    pages.push(...(await c.settle(Promise.all(Array.from({ length: 100 }, () => first('n1', options))))));
     await c.set([keys[2]], `${round + 1}`);
     await c.pass(1000);
   }

@@ -6,7 +6,6 @@ import { join } from 'node:path';
 import type { DescService, MessageInitShape } from '@bufbuild/protobuf';
 import { Code, createClient } from '@connectrpc/connect';
 import { systemClock } from 'nori-io';
-import { MemoryFileSystem } from 'nori-io/memory';
 import { inlineExecutor } from 'nori-lsm';
 import { freePorts } from 'nori-testkit';
 import * as protocol from 'norikv-protocol';
@@ -16,6 +15,7 @@ import { initCaDirectory, writeNodeDirectory } from '../../../src/adapters/pki/c
 import { generateToken } from '../../../src/adapters/users/tokens.js';
 import { type RunningNode, startNode } from '../../../src/node.js';
 import { testConfig } from '../../../src/testing/test-config.js';
+import { createdDisk } from '../created-disk.js';
 import { CREDENTIALS, type Credential, expectedResult, HTTP_SAMPLES, RPC_SAMPLES, type Sample } from './operations.js';
 import { PortClient, RPC_TRANSPORTS } from './transports.js';
 
@@ -90,7 +90,7 @@ beforeAll(async () => {
   await Promise.all(
     certsDirs.map(async (certsDir, index) => {
       const config = { ...testConfig(ports, index, `n${index + 1}`, '/data', certsDir), replicationGroups: 1 };
-      const fs = new MemoryFileSystem();
+      const fs = await createdDisk(config);
       nodes.push(await startNode(config, { logger, fs, executor: inlineExecutor(fs, { clock: systemClock }) }));
     }),
   );
@@ -291,9 +291,9 @@ describe('views', () => {
       expect(await send(tokens.admin, method, path)).toMatch(/^403 .*another user/);
     }
     for (const path of [get, scan]) expect(await send(tokens.viewer, 'GET', path)).toMatch(/^200 .*one/s);
-    expect(await send(tokens.viewer, 'GET', `/kv/first?view=${view}`)).toMatch(/^403 .*read the key ..first/);
+    expect(await send(tokens.viewer, 'GET', `/kv/first?view=${view}`)).toMatch(/^403 .*read this key/);
     await applied(await changeUser('viewer', { case: 'revoke', value: grant('audit:', false) }));
-    for (const path of [get, scan]) expect(await send(tokens.viewer, 'GET', path)).toMatch(/^403 .*audit:/);
+    for (const path of [get, scan]) expect(await send(tokens.viewer, 'GET', path)).toMatch(/^403 .*PERMISSION_DENIED/);
     expect(await send(tokens.viewer, 'DELETE', `/view?view=${view}`)).toBe('204 ');
   });
 
@@ -326,19 +326,18 @@ describe('views', () => {
 
 test.each(
   [
-    ['GET /kv/other:1', 'may not read the key "other:1".'],
-    ['PUT /kv/shop:%1B%FF', "may not write the key $'shop:\\x1b\\xff'."],
-    [`GET /kv/${'x'.repeat(5000)}`, 'xxx"…. An admin can'],
-    ['GET /kv/?limit=9', 'may not scan all keys:'],
-    ['GET /kv/?start=a&end=z', 'may not scan the keys from "a" to "z":'],
-    ['DELETE /kv/?prefix=shop:', 'may not delete the prefix "shop:":'],
-    ['GET /watch?key=shop:1&prefix=other:', 'may not watch the key or prefix "other:".'],
+    ['GET /kv/other:1', 'may not read this key.'],
+    ['PUT /kv/shop:1', 'may not write this key.'],
+    ['GET /kv/?start=other:&end=z', 'may not scan this range:'],
+    ['DELETE /kv/?prefix=shop:', 'may not delete this range:'],
+    ['GET /watch?key=shop:1&prefix=other:', 'may not watch all of these keys and prefixes.'],
     ['GET /meta/contention', 'is not an admin, which "/meta/contention" requires.'],
   ].map(([request, text]) => [text, request]),
 )('a denial says: %s', async (expected, request) => {
   const [method, path] = request.split(' ');
   const { text } = await places.leader.tls.http.fetch(method, path, {}, tokens.reader);
   expect(JSON.parse(text).message).toContain(expected);
+  expect(text).not.toMatch(/other:|shop:/);
 });
 
 test('every node accepts a new token after at most one retry', async () => {

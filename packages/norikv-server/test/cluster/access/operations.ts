@@ -118,6 +118,7 @@ export const RPC_SAMPLES: Readonly<Record<string, readonly Sample<object>[]>> = 
   'norikv.v1.Kv/Pipeline': FRAMES,
   'norikv.v1.Meta/WatchCluster': empty('user'),
   'norikv.v1.Admin/Status': empty('user'),
+  'norikv.v1.Admin/Init': [{ allowed: 'admin', result: 'ALREADY_EXISTS', request: () => ({}) }],
   'norikv.v1.Admin/Flush': empty('admin'),
   'norikv.v1.Admin/Decommission': [{ allowed: 'admin', request: () => ({ nodeId: 'n1', cancel: true }) }],
   'norikv.v1.Admin/Check': [{ allowed: 'admin', request: () => ({ groups: [0] }) }],

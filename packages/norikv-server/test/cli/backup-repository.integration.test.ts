@@ -107,11 +107,12 @@ test('a reader pins its backup, and tells the next writer of damage', () =>
 test.skipIf(skipping(process.geteuid?.() !== 0, 'run as root'))("root gives its files to the repository's owner", () =>
   withDirectory(async (dir) => {
     chownSync(dir, 65534, 65534);
+    expect(await norikv(['backup', 'init', `${dir}/new/backups`])).toMatchObject({ code: 0 });
     const store = await openDestination(`${dir}/new/backups`);
     const writer = await openSystemWriter(store, 'c1');
     await store.put('objects/a', Uint8Array.of(1));
     const owners = readdirSync(dir, { recursive: true }).map((name) => statSync(`${dir}/${name}`).uid);
     await writer.close();
-    expect(owners).toEqual(new Array(8).fill(65534));
+    expect([owners.length >= 8, new Set(owners)]).toEqual([true, new Set([65534])]);
   }),
 );

@@ -30,8 +30,9 @@ describe.skipIf(process.platform === 'win32')('in directories that everyone can 
         for (const command of [
           'key new keys/data.key',
           'put card secret',
+          'backup init backups',
           'backup backups',
-          'restore backups --data-dir restored',
+          'restore backups --copy --data-dir restored',
           'debug bundle bundles/debug.tar.gz',
         ]) {
           const { code, stderr } = await norikv(command.split(' '), { cwd, env: { NORIKV_ENDPOINTS: node.rpc } });

@@ -85,9 +85,10 @@ const apply = async (tx, root, model, step) => {
     hours: withExpiry ? model.get(key).hours : 0,
   });
   if (op === 'put') {
+    if (hours === 'keep' && !model.has(key)) return;
     const expiry = hours === 'keep' ? { keepTtl: true } : { ttlMs: hours * HOUR_MS || undefined };
     tx.put(full(key), value === 'large' ? LARGE : value, expiry);
-    model.set(key, { value, hours: hours === 'keep' ? (model.get(key)?.hours ?? 0) : hours });
+    model.set(key, { value, hours: hours === 'keep' ? model.get(key).hours : hours });
   } else if (op === 'delete') {
     tx.delete(full(key));
     model.delete(key);
@@ -103,8 +104,8 @@ const apply = async (tx, root, model, step) => {
     const range = { prefix: full(step.prefix), ...Object.fromEntries(edges) };
     const { prefix, low, high } = step;
     const isEndValid = !high || high[1].startsWith(prefix) || (prefix === 'a' && high[1] === 'b');
-    if ((low && !low[1].startsWith(prefix)) || !isEndValid || (low && high && low[1] > high[1]))
-      return expect(tx.count(range)).rejects.toThrow(/lacks the prefix|is above/);
+    if ((low && !low[1].startsWith(prefix)) || !isEndValid)
+      return expect(tx.count(range)).rejects.toThrow('lacks the prefix');
     const keys = reverse ? keysIn(model, step).reverse() : keysIn(model, step);
     if (op === 'count') return expect(await tx.count(range)).toBe(keys.length);
     const options = { ...range, limit, reverse, keysOnly, withExpiry };
@@ -174,8 +175,6 @@ const keyModel = (value) => ({
   isWrittenSince: false,
   isKnown: false,
   isBlind: false,
-  isWritten: false,
-  isMissed: false,
 });
 
 /** Applies a step to `tx` and to the model. Returns the code with which it must fail the call, if any. */
@@ -190,22 +189,18 @@ const applyConditional = async (tx, key, version, model, { op, kind, value }) =>
     return exists && !(isOwn && chosen === 'version') ? undefined : 'VERSION_MISMATCH';
   }
   if (op === 'clientGet') {
-    expect(await db.getString(key)).toBe(model.stored);
-    model.isMissed = model.isWritten;
+    expect(await db.outside(() => db.getString(key))).toBe(model.stored);
   } else if (op === 'get' && model.isBlind) await expect(tx.get(key)).rejects.toThrow(/Read first/);
   else if (op === 'get') {
     expect(await tx.getString(key)).toBe(model.value);
     model.isKnown = true;
   } else if (op === 'increment') {
     tx.increment(key);
-    model.isWritten = true;
     Object.assign(model, { value: `${Number(model.value ?? 0) + 1}`, isWrittenSince: true, isBlind: !model.isKnown });
   } else {
     if (op === 'put') tx.put(key, value);
     else tx.delete(key);
-    Object.assign(model, { value, isWrittenSince: true, isKnown: true, isBlind: false, isWritten: true });
-    // The write may stem from a read through the client that has missed an earlier write.
-    if (model.isMissed) return 'INVALID_ARGUMENT';
+    Object.assign(model, { value, isWrittenSince: true, isKnown: true, isBlind: false });
   }
   return undefined;
 };

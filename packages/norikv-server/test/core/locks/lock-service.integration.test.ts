@@ -7,6 +7,7 @@ import { ForwardedRequestHandler } from '../../../src/core/forwarding/forwarded-
 import { RequestForwarder } from '../../../src/core/forwarding/request-forwarder.js';
 import { Router } from '../../../src/core/requests/router.js';
 import { KvService } from '../../../src/core/service/kv-service.js';
+import { FEATURE_LEVEL } from '../../../src/domain/cluster/features.js';
 import { evenRanges, SHARD_COUNT } from '../../../src/domain/cluster/groups.js';
 import type { LockWait, Txn, TxnFailure, TxnResult, TxnSuccess } from '../../../src/domain/kv/txn.js';
 import type { GroupPeers } from '../../../src/ports/group-peers.js';
@@ -35,7 +36,14 @@ const start = async (holderTtlMs?: number) => {
   const { clock } = cluster;
   const router = new Router(await loadKeyHasher(), evenRanges(SHARD_COUNT, 1));
   const services = IDS.map(
-    () => new KvService({ clock, init: new InitRequests(clock), status: unused, cluster: unused }),
+    () =>
+      new KvService({
+        clock,
+        init: new InitRequests(clock),
+        status: unused,
+        cluster: unused,
+        featureLevel: () => FEATURE_LEVEL,
+      }),
   );
   const nodes = IDS.map((nodeId, at) => {
     const { store } = cluster.node(nodeId);

@@ -210,7 +210,7 @@ describe.each(['node', 'web'])('the %s client', (kind) => {
   test('keepTtl keeps the expiry, with the results and errors of a put', async () => {
     const db = await connect(kind);
     const [key, keepTtl] = [at('kept'), true];
-    const created = await db.put(key, '0', { keepTtl, ifAbsent: true });
+    const created = await db.put(key, '0');
     expect(await db.get(key)).toStrictEqual({ value: expect.anything(), ...created });
     await db.touch(key, { ttlMs: HOUR_MS });
     const { expiresAtMs } = (await db.get(key))!;
@@ -224,7 +224,7 @@ describe.each(['node', 'web'])('the %s client', (kind) => {
 
     const details = { current: entry.version };
     const put = (options: object) => expect(db.put(key, 'x', { keepTtl, ...options })).rejects;
-    await put({ ifAbsent: true }).toMatchObject({ code: 'ALREADY_EXISTS', details });
+    await put({ ifAbsent: true }).toThrow('mutually exclusive');
     await put({ ifVersion: created.version }).toMatchObject({ code: 'VERSION_MISMATCH', details });
     await put({ ttlMs: 1 }).toThrow('mutually exclusive');
     await put({ keepTtl: 'no' }).toThrow('true or false');
@@ -239,8 +239,8 @@ describe.each(['node', 'web'])('the %s client', (kind) => {
       transact: (key) => db.transact((tx) => tx.put(key, '')),
       lock: (key) => db.tryLock(key).then((lock) => lock.release()),
     })) {
-      const watch = db.watch({ key: at(name) });
-      await write(at(name));
+      const watch = db.watch({ key: at(`late ${name}`) });
+      await write(at(`late ${name}`));
       expect((await read(watch, 1)).changes[0], name).toMatchObject({ kind: 'put' });
     }
   });

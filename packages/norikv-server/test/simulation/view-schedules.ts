@@ -108,7 +108,9 @@ class Stage {
   }
 
   async transact(callback: (run: Run) => Promise<void>): Promise<void> {
-    if (!(await this.sim.transactions!.views!.transact(this.#caller, this.history, callback)))
+    // A schedule makes its interfering writes through the same client.
+    const outside = (run) => this.#caller.client!.outside(() => callback(run));
+    if (!(await this.sim.transactions!.views!.transact(this.#caller, this.history, outside)))
       throw new Error('A callback transaction fails in a healthy cluster');
   }
 

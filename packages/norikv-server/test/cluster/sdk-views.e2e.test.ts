@@ -113,17 +113,17 @@ describe.each([
     ]) {
       await expect(call()).rejects.toMatchObject({
         code: 'INVALID_ARGUMENT',
-        message: expect.stringContaining('"json:b"'),
+        details: { key: 'json:b' },
       });
     }
-    await expect(db.page({ reverse: true, limit: 1, as: 'text' })).rejects.toThrow(/0xff is not valid UTF-8/);
+    await expect(db.page({ reverse: true, limit: 1, as: 'text' })).rejects.toThrow(/is not valid UTF-8/);
     await expect(db.get('none', { as: 'JSON' as never })).rejects.toThrow(/expected 'json'/);
   });
 
   test('values: a live map leaves out an invalid one, reports it and continues', async () => {
     await Promise.all([db.put('live:a', 'null'), db.put('live:b', '{'), db.put('live:c', '1')]);
     const errors: string[] = [];
-    const map = await db.liveMap({ prefix: 'live:', as: 'json', onError: (error) => errors.push(`${error}`) });
+    const map = await db.liveMap({ prefix: 'live:', as: 'json', onError: (error) => errors.push(error.details.key) });
     const contents = () => Object.fromEntries([...map].map(([key, { value }]) => [key, value]));
     expect(contents()).toEqual({ 'live:a': null, 'live:c': 1 });
     await Promise.all([db.touch('live:a', { ttlMs: 10 * timeoutMs }), db.put('live:b', '{}'), db.put('live:c', '')]);
@@ -131,7 +131,7 @@ describe.each([
       expect(contents()).toEqual({ 'live:a': null, 'live:b': {} });
       expect(map.get('live:a')).toHaveProperty('expiresAtMs');
     }, timeoutMs);
-    expect(errors).toEqual([expect.stringContaining('live:b'), expect.stringContaining('live:c')]);
+    expect(errors).toEqual(['live:b', 'live:c']);
   });
 
   test('a live map has an acknowledged transaction after sync', async () => {
@@ -149,7 +149,7 @@ describe.each([
     await db.putJson('references', 1);
     const result = await db.updateJson<number>('references', async (count) => {
       if (count !== 1) return KEEP;
-      await db.increment('references');
+      await db.outside(() => db.increment('references'));
       return DELETE;
     });
     expect(result?.value).toBe(2);
@@ -163,7 +163,7 @@ describe.each([
 
   test('an update keeps the TTL, also one that is set while its function runs, unless it is told otherwise', async () => {
     const expiryAfter = async (options, during = async () => {}) => {
-      await db.update('session', () => during().then(() => 'v'), options);
+      await db.update('session', () => db.outside(during).then(() => 'v'), options);
       return (await db.get('session')).expiresAtMs;
     };
     const expiresAtMs = await expiryAfter({ ttlMs: 3_600_000 });

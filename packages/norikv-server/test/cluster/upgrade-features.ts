@@ -107,12 +107,15 @@ export class UpgradeFeatures {
     const expiries = clients.map(async (client, at) => {
       const prefix = `brief ${at}/`;
       const keys = ACCOUNTS.map((key) => prefix + key);
-      const watch = client.watch({ prefix });
+      // The released client asks for expiries, and gives them a kind of their own.
+      const watch = client.watch(client === this.#client ? { prefix } : { prefix, expiries: true });
       await watch.next();
       await Promise.all(keys.map((key) => clients[1 - at].put(key, '', { ttlMs: 1 })));
       const expired = [];
       for await (const { changes } of watch) {
-        expired.push(...changes.filter((change) => change.expired).map(({ key }) => text(key)));
+        expired.push(
+          ...changes.filter((change) => change.expired || change.kind === 'expire').map(({ key }) => text(key)),
+        );
         if (expired.length >= keys.length) break;
       }
       expect(expired.sort()).toEqual(keys.sort());

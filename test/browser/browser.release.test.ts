@@ -90,7 +90,7 @@ const contentionProgram = (endpoints: string): string => `
     let probe;
     const add = async (tx) => {
       // By now the queue has formed.
-      if (pending < 39) probe ??= db.get('unrelated').then(() => pending);
+      if (pending < 39) probe ??= db.outside(() => db.get('unrelated')).then(() => pending);
       tx.putJson('total', (await tx.getJson('total')) + 1);
     };
     const calls = Array.from({ length: 40 }, () => db.transact(add).finally(() => pending--));

@@ -59,22 +59,22 @@ test('keys that were deleted come back from a backup, with their bytes and expir
   expect(live).toMatchObject({ code: 0, stderr: 'Exported 3 keys.\n' });
   const lines = live.text.split('\n');
   expect(lines.slice(0, -1).map((line) => Object.keys(JSON.parse(line)).join())).toEqual([
-    'key,value,version',
-    'key,value,version,expiresAtMs',
+    'key,value,version,more',
+    'key,value,version,expiresAtMs,more',
     'keyBase64,valueBase64,version',
   ]);
 
   for (const { key } of before) await db.delete(key);
   const saved = await run(['export', '--from', backups, '--at', 'b1', '--prefix', 'odd:', '--temp-dir', temp]);
-  expect(saved.text.split('\n').sort()).toEqual(lines.sort());
+  const rowsOf = ({ text }) => text.replaceAll(',"more":true', '').split('\n').sort();
+  expect(rowsOf(saved)).toEqual(rowsOf(live));
 
-  const startMs = Date.now();
   const imported = await run(['import', '-', '--temp-dir', temp], { input: saved.stdout });
   expect(imported).toMatchObject({ code: 0, text: 'Imported 3 of 3 rows.\n' });
   const after = await entriesOf('odd:');
   expect(after.map(({ key, value }) => [key, value])).toEqual(before.map(({ key, value }) => [key, value]));
   expect(after.map((entry) => 'expiresAtMs' in entry)).toEqual([false, true, false]);
-  expect(Math.abs(after[1]!.expiresAtMs! - before[1]!.expiresAtMs!)).toBeLessThanOrEqual(Date.now() - startMs);
+  expect(after[1]!.expiresAtMs).toBe(before[1]!.expiresAtMs);
   expect(await readdir(temp)).toEqual([]);
 });
 

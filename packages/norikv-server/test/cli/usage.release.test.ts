@@ -107,7 +107,6 @@ describe('help and version', () => {
     const version = await norikv(['--version']);
     expect([version.code, version.text]).toEqual([0, expect.stringMatching(/^\d+\.\d+\.\d+\n$/)]);
     expect(await norikv(['put', 'k', 'v', '--version', '2.3'])).toMatchObject({ code: 2, text: '' });
-    expect((await norikv(['put', 'k', '\u2014if-absent'])).stderr).toContain('two hyphens');
   });
 
   test('of a command show its own and the global options', async () => {

@@ -57,7 +57,8 @@ export class NodeMonitor {
         (input.monotonicMs - last.monotonicMs) / 1000,
       );
     }
-    if (last?.leadership !== undefined && input.leadership !== undefined) {
+    // A new cluster has no settings until its first meta entry is applied, and getting them is no change.
+    if (last?.leadership !== undefined && last.replication.factor > 0 && input.leadership !== undefined) {
       const before = settingsOf(last);
       for (const setting of settingsOf(input))
         if (!before.includes(setting)) this.#events.recordChange(setting, input.atMs);

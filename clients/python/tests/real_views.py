@@ -361,7 +361,7 @@ class UnfinishedTest(ViewsTest):
         async def credit(tx: norikv.AsyncTransaction) -> None:
             tx.delete(self.b)
             await asyncio.sleep(0.01)
-            tx.delete(self.c)
+            self.assertRaises(InvalidArgumentError, tx.delete, self.c)
 
         async def unfinished(tx: norikv.AsyncTransaction) -> None:
             await asyncio.wait([asyncio.create_task(credit(tx))], timeout=0)

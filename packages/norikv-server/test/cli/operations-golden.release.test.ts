@@ -8,6 +8,7 @@ import { brotliCompressSync, brotliDecompressSync } from 'node:zlib';
 import { until } from 'nori-testkit';
 import { expect, test } from 'vitest';
 import { decodePlan } from '../../src/backup/restore/plan-file.js';
+import { FEATURE_LEVEL } from '../../src/domain/cluster/features.js';
 import { NO_BALLAST, ServerCluster } from '../cluster/server-cluster.js';
 import { launch, norikv, withDirectory } from './norikv.js';
 
@@ -135,9 +136,15 @@ const KINDS = {
       const plan = decodePlan(Buffer.from(read('plan')), 'plan');
       expect(new Set(plan.groups.map((replicas) => replicas.length))).toEqual(new Set([5]));
       await run('delete --all');
+      // An expiry is restored at the newest level, which needs all members.
+      await start([1, 2]);
+      for (const number of cluster.numbers) {
+        const level = () => cluster.metric(number, 'norikv_cluster_feature_level');
+        await expect.poll(level, { timeout: 60_000 }).toBe(FEATURE_LEVEL);
+      }
       await run('import export');
-      const contents = (lines) => rowsOf(lines).map(({ version, expiresAtMs, ...row }) => [row, expiresAtMs > 0]);
-      expect(contents(await run('export'))).toEqual(contents(read('export')));
+      const contents = (lines) => rowsOf(lines).map(({ version, ...row }) => row);
+      expect(contents(withoutMore(await run('export')))).toEqual(contents(read('export')));
     },
   },
 

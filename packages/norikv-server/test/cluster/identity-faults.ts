@@ -55,6 +55,10 @@ export class Outsider {
 
   /** Starts it as a cluster of one on the gossip and peer addresses of the member, which must be down. */
   async takeAddresses(cluster: ServerCluster): Promise<NodeProcess> {
+    // Without `join`, it creates its cluster at once.
+    const alone = this.start([]);
+    await Promise.race([alone.ready, alone.exited]);
+    await alone.kill();
     const gossip = cluster.gossip(this.#number);
     const process = this.start([gossip], { gossip, peer: cluster.peer(this.#number) });
     const exit = await Promise.race([process.ready, process.exited]);

@@ -52,7 +52,7 @@ func (c *core) admit() {
 		for _, o := range first.call.operations {
 			a.pending.operations += len(o.rows)
 			a.pending.bytes += o.payloadBytes()
-			if o.mayBeStale() {
+			if o.isStale() {
 				a.staleGets++
 			}
 		}
@@ -68,7 +68,7 @@ func (c *core) release(o *operation) {
 	}
 	c.admission.pending.operations -= len(o.rows)
 	c.admission.pending.bytes -= o.payloadBytes()
-	if o.mayBeStale() {
+	if o.isStale() {
 		c.admission.staleGets--
 	}
 	c.admit()

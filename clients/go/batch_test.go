@@ -2,17 +2,6 @@ package norikv
 
 import "testing"
 
-func TestKeepTTLIsRefusedWhereItCannotApply(t *testing.T) {
-	simulate(t, oneNode, func(w *network) {
-		db, ctx := w.connect(), w.Context()
-		_, err := db.Put(ctx, "k", []byte{}, KeepTTL(), TTL(lockTTL))
-		wantError(w.T, err, ErrInvalidArgument, "mutually exclusive")
-		_, err = db.Increment(ctx, "k", 1, KeepTTL())
-		wantError(w.T, err, ErrInvalidArgument, "always keeps")
-		w.wantNoFrames(0)
-	})
-}
-
 func TestKeepTTLOfAnAbsentKeyIsAVersionMismatch(t *testing.T) {
 	const keep = `writes {kind: KIND_PUT_KEEP_TTL key: "k" value: "1"}`
 	simulate(t, oneNode, func(w *network) {
@@ -28,7 +17,7 @@ func TestKeepTTLOfAnAbsentKeyIsAVersionMismatch(t *testing.T) {
 		}
 		inTx := func(first, second Operation) func() error {
 			return func() error {
-				return db.Transact(ctx, func(tx *Tx) error { tx.write(first); return tx.write(second) })
+				return db.transact(ctx, func(tx *Tx) error { tx.write(first); return tx.write(second) })
 			}
 		}
 		put := Put("k", value, KeepTTL())

@@ -6,15 +6,6 @@ import (
 	"slices"
 )
 
-// KeepTTL makes a put keep the key's expiry, as an update does. If the key does not exist, the put fails with
-// [ErrVersionMismatch], and a [Txn] is rejected with [ReasonAbsent]. It excludes [TTL] and [IfAbsent].
-func KeepTTL() PutOption {
-	return putOption(func(r *row) error {
-		r.keepsTTL = true
-		return nil
-	})
-}
-
 const keepNeedsKey = "KeepTTL needs an existing key; create it with a TTL"
 
 // isTxnPut reports whether the row is a put that a frame has no columns for.

@@ -331,8 +331,6 @@ func TestInvalidArgumentsAreRejected(t *testing.T) {
 		put("key", nil, IfVersion(Version{1, 1 << 53})),
 		put("key", nil, nil),
 		func() error { _, err := db.Delete(ctx, "key", IfVersion(Version{1 << 53, 1})); return err }(),
-		func() error { _, err := db.Update(ctx, "key", appendMark, IfAbsent()); return err }(),
-		func() error { _, err := db.Update(ctx, "key", appendMark, IfVersion(Version{1, 1})); return err }(),
 		func() error { _, err := db.Update(ctx, "key", nil); return err }(),
 		func() error { _, err := db.Get(ctx, "key", Linearizable(), Stale(0)); return err }(),
 		func() error { _, err := db.Get(ctx, "key", Stale(-1)); return err }(),

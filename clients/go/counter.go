@@ -6,6 +6,9 @@ import (
 	"time"
 )
 
+// IncrementOption is [Min], [Max] or [TTL].
+type IncrementOption interface{ applyToIncrement(*Operation) error }
+
 type boundOption struct {
 	isMax bool
 	bound int64
@@ -39,11 +42,7 @@ func Increment(key string, by int64, options ...IncrementOption) Operation {
 			increment.err = err
 		}
 	}
-	if increment.row.hasCondition() {
-		increment.err = invalid("IfAbsent and IfVersion do not apply to an increment; use a check in a transaction")
-	} else if increment.row.keepsTTL {
-		increment.err = invalid("KeepTTL does not apply to an increment, which always keeps the expiry")
-	} else if increment.min != nil && increment.max != nil && *increment.min > *increment.max {
+	if increment.min != nil && increment.max != nil && *increment.min > *increment.max {
 		increment.err = invalid("Min is %d, which is above Max, %d", *increment.min, *increment.max)
 	}
 	return increment

@@ -51,7 +51,7 @@ func (c *Client) DeleteRange(ctx context.Context, keys Range) (int64, error) {
 }
 
 func (c *Client) deleteKeys(ctx context.Context, method string, keys Range) (int64, error) {
-	s, err := newScan(keys, nil)
+	s, err := newScan[ReadOption](keys, nil)
 	if err != nil {
 		return 0, err
 	}

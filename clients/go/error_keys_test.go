@@ -13,23 +13,22 @@ func TestErrorsHaveTheirKeyButQuoteNoKeyOrValue(t *testing.T) {
 	simulate(t, oneNode, func(w *network) {
 		const key = "secret"
 		db, ctx := w.connect(), w.Context()
-		decode := func(text string, target any) error { return Entry{Key: key, Value: []byte(text)}.DecodeJSON(target) }
-		failure := func(_ any, err error) error { return err }
+		entry := func(text string) Entry { return Entry{Key: key, Value: []byte(text)} }
 		for i, err := range []error{
-			decode(`secret`, new(any)), decode(`{"secret": 777777}`, new(map[string]int8)),
-			decode(`"secret"`, new(time.Time)), PutJSON(key, json.RawMessage("secret")).err,
-			failure(db.Get(ctx, key)), failure(db.Lock(ctx, key, LockValue(make([]byte, valueBytesMax+1)))),
-			failure(db.Batch(ctx, Delete("a"), Put(key, make([]byte, valueBytesMax+1)))), failure(NewKeyFormat("a", KeyText).Parse(key)),
-			db.Transact(ctx, func(tx *Tx) error { tx.Delete(key); return tx.Touch(key, time.Hour) }),
+			errorOf(entry(`secret`).DecodeJSON[any]()), errorOf(entry(`{"secret": 777777}`).DecodeJSON[map[string]int8]()),
+			errorOf(entry(`"secret"`).DecodeJSON[time.Time]()), PutJSON(key, json.RawMessage("secret")).err,
+			errorOf(db.Get(ctx, key)), errorOf(db.Lock(ctx, key, LockValue(make([]byte, valueBytesMax+1)))),
+			errorOf(db.Batch(ctx, Delete("a"), Put(key, make([]byte, valueBytesMax+1)))), errorOf(NewKeyFormat("a", KeyText).Parse(key)),
+			db.transact(ctx, func(tx *Tx) error { tx.Delete(key); return tx.Touch(key, time.Hour) }),
 		} {
 			if keyOf(err) != key {
 				w.Errorf("error %d has the key %q: %v", i, keyOf(err), err)
 			}
 			wantNoSecret(w.T, err)
 		}
-		wantNoSecret(w.T, failure(db.Count(ctx, Range{Prefix: key, Start: "a" + key})))
-		wantNoSecret(w.T, failure(NewKeyFormat("a", KeyInteger).Key(key)))
-		if _, ok := errors.AsType[*json.SyntaxError](decode(`secret`, new(any))); !ok {
+		wantNoSecret(w.T, errorOf(db.Count(ctx, Range{Prefix: key, Start: "a" + key})))
+		wantNoSecret(w.T, errorOf(NewKeyFormat("a", KeyInteger).Key(key)))
+		if _, ok := errors.AsType[*json.SyntaxError](errorOf(entry(`secret`).DecodeJSON[any]())); !ok {
 			w.Error("errors.As does not reach the error of the json package")
 		}
 	})

@@ -26,6 +26,21 @@ func ExampleClient_Txn() {
 	}
 }
 
+func ExampleClient_Transact() {
+	members, err := db.Transact(ctx, func(tx *norikv.Tx) ([]string, error) {
+		members, err := tx.GetJSON[[]string]("team:red")
+		if err != nil {
+			return nil, err
+		}
+		members = append(members, "cy")
+		return members, tx.PutJSON("team:red", members)
+	})
+	if err != nil {
+		log.Fatal(err)
+	}
+	fmt.Println(members)
+}
+
 func ExampleClient_Watch() {
 	for batch, err := range db.Watch(ctx, norikv.WatchRequest{Prefixes: []string{"config:"}, Initial: true}) {
 		if err != nil {

@@ -52,7 +52,7 @@ func (w *frameWriter) write(
 			f.TimeoutsMs = append(f.TimeoutsMs, timeout)
 			switch r.kind {
 			case kindGet:
-				f.Consistencies = append(f.Consistencies, byte(o.level()))
+				f.Consistencies = append(f.Consistencies, byte(o.consistency))
 				f.MaxStalenessesMs = append(f.MaxStalenessesMs, o.maxStalenessMs)
 				bounded = bounded || o.maxStalenessMs > 0
 				continue

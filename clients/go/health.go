@@ -75,7 +75,7 @@ type progress struct {
 func (p *pipeline) track(o *operation, size int) {
 	p.backlog += size
 	o.progress = progress{p.clock, p.backlog, p.receivedBytes()}
-	p.owesResponse, p.needsQuorum = true, p.needsQuorum || !o.mayBeStale()
+	p.owesResponse, p.needsQuorum = true, p.needsQuorum || !o.isStale()
 	if !p.isMonitored {
 		p.isMonitored = true
 		signal(p.busy)

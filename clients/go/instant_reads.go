@@ -53,9 +53,6 @@ func isUnresponsive(err error) bool {
 // scanInstant runs a client's scan or count at one instant. If the snapshot is lost before any entry was delivered, the
 // scan starts again. Afterwards it fails, because the remaining entries would be from another instant.
 func (c *Client) scanInstant(ctx context.Context, s *scan, take pageFunc) error {
-	if s.isStale() {
-		return errStaleView
-	}
 	var restarts restarts
 	for {
 		wasOpen, err := c.scanNewSnapshot(ctx, s, &restarts, take)

@@ -20,7 +20,7 @@ func (e jsonError) Error() string {
 		return fmt.Sprintf("the %s at byte %d does not fit the type %v", kind, err.Offset, err.Type)
 	case *json.MarshalerError:
 		return fmt.Sprintf("the type %v failed to encode itself", err.Type)
-	case *json.InvalidUnmarshalError, *json.UnsupportedTypeError:
+	case *json.UnsupportedTypeError:
 		return err.Error()
 	}
 	return fmt.Sprintf("a %T, which errors.As yields", e.hidden)

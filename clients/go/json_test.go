@@ -14,9 +14,7 @@ import (
 
 func entryOf(text string) Entry { return Entry{Key: "k", Value: []byte(text)} }
 
-func offlineTx(runs *reruns) *Tx {
-	return &Tx{client: &Client{core: new(core)}, runs: runs, scope: new(scope)}
-}
+func errorOf[T any](_ T, err error) error { return err }
 
 func TestAnAnyGetsANumberOnlyIfAFloatWouldChangeItsDigits(t *testing.T) {
 	type inner struct{ Value any }
@@ -25,22 +23,25 @@ func TestAnAnyGetsANumberOnlyIfAFloatWouldChangeItsDigits(t *testing.T) {
 		List   []any
 		Named  map[string]inner
 		Number json.Number
-		Self   *record
 	}
 	const id = json.Number("1234567890123456789")
-	var got record
-	got.Self = &got
-	must(0, entryOf(`{"Value": 7, "Number": 8, "Named": {"a": {"Value": 0.5}, "b": {"Value": 1234567890123456789}},
+	got := must(entryOf(`{"Value": 7, "Number": 8, "Named": {"a": {"Value": 0.5}, "b": {"Value": 1234567890123456789}},
 		"List": [9007199254740992, -9007199254740993, 1000000000000000000000, 0.12345678901234567890, {"c": [1]}]}`,
-	).DecodeJSON(&got))
+	).DecodeJSON[record]())
 	want := record{inner{7.0}, []any{9007199254740992.0, json.Number("-9007199254740993"),
 		json.Number("1000000000000000000000"), 0.1234567890123456789, map[string]any{"c": []any{1.0}}},
-		map[string]inner{"a": {0.5}, "b": {id}}, "8", &got}
+		map[string]inner{"a": {0.5}, "b": {id}}, "8"}
 	if !reflect.DeepEqual(got, want) {
 		t.Errorf("got %+v", got)
 	}
-	wantCode(t, entryOf(string(id)+" 1").DecodeJSON(new(any)), ErrInvalidArgument)
-	wantCode(t, entryOf(string(id)).DecodeJSON(nil), ErrInvalidArgument)
+	if got := must(entryOf(string(id)).DecodeJSON[any]()); got != id {
+		t.Errorf("got %v", got)
+	}
+	for _, text := range []string{" 1", ", 1x", ", 01]"} {
+		err := errorOf(entryOf("[" + string(id) + text).DecodeJSON[any]())
+		wantError(t, err, ErrInvalidArgument, "invalid syntax")
+	}
+	wantError(t, errorOf(entryOf(string(id)).DecodeJSON[string]()), ErrInvalidArgument, "does not fit")
 }
 
 func TestAValueThatJSONWouldLoseIsRefusedWithItsPath(t *testing.T) {
@@ -100,103 +101,31 @@ func TestATypeWithStreamingMethodsCodesItself(t *testing.T) {
 	if string(text) != `["a","b",{}]` {
 		t.Errorf("got %s, %v", text, err)
 	}
-	got := streamed{"old"}
-	if resetTarget(&got); got.text != "" {
+	if got := must(entryOf(`"new"`).DecodeJSON[streamed]()); got.text != "new" {
 		t.Errorf("got %+v", got)
 	}
 }
 
-func TestARerunDecodesIntoWhatTheFirstRunFound(t *testing.T) {
-	type item struct{ A, B int }
-	type record struct {
-		Roles   map[string]int
-		Items   []item
-		Limit   int
-		Payload any
-		cache   int
-	}
-	defaults := func() record { return record{map[string]int{"cy": 1}, make([]item, 0, 1), 100, &item{A: 1}, 1} }
-	const aborted = `{"Roles": {"bob": 1}, "Items": [{"A": 2}], "Limit": 5, "Payload": {"B": 2}}`
-	const final = `{"Roles": {"ann": 1}, "Items": [{"B": 3}]}`
-	want := record{map[string]int{"ann": 1, "cy": 1}, []item{{0, 3}}, 100, &item{A: 1}, 1}
-	for method, decode := range map[string]func(*Tx, any){
-		"GetJSON":    func(tx *Tx, target any) { tx.GetJSON("k", target) },
-		"DecodeJSON": func(tx *Tx, target any) { must(tx.Get("k")).DecodeJSON(target) },
-	} {
-		outer, shared := defaults(), defaults()
-		for place, targetOf := range map[string]func() *record{
-			"inside":           func() *record { return new(defaults()) },
-			"outside":          func() *record { return &outer },
-			"a copy of a base": func() *record { return new(shared) },
-		} {
-			runs := new(reruns)
-			var got *record
-			for _, text := range []string{aborted, aborted, final} {
-				offlineTx(runs).run(func(tx *Tx) error {
-					tx.Put("k", []byte(text))
-					got = targetOf()
-					decode(tx, got)
-					return nil
-				})
-			}
-			if !reflect.DeepEqual(*got, want) {
-				t.Errorf("%s, %s: got %+v", method, place, *got)
-			}
-		}
-	}
-}
-
-func TestARerunKeepsAFieldThatTheFunctionHasSetAgain(t *testing.T) {
-	var got struct{ ID, Note string }
-	runs := new(reruns)
-	for _, run := range [][2]string{{"first", `{"Note": "old"}`}, {"second", `{}`}} {
-		offlineTx(runs).run(func(tx *Tx) error {
-			tx.Put("k", []byte(run[1]))
-			got.ID = run[0]
-			return tx.GetJSON("k", &got)
-		})
-	}
-	if got.ID != "second" || got.Note != "" {
+func TestAnEmptyOrUndecodableValueGivesTheZeroValue(t *testing.T) {
+	type record struct{ A, B int }
+	if got := must(entryOf("").DecodeJSON[record]()); got != (record{}) {
 		t.Errorf("got %+v", got)
 	}
-}
-
-func TestOneRunDecodesLikeTheJSONPackage(t *testing.T) {
-	offlineTx(new(reruns)).run(func(tx *Tx) error {
-		tx.Delete("absent")
-		tx.Put("base", []byte(`{"a": 1}`))
-		tx.Put("override", []byte(`{"b": 2}`))
-		got := map[string]int{"default": 3}
-		for _, key := range []string{"absent", "base", "override"} {
-			tx.GetJSON(key, &got)
-		}
-		if !reflect.DeepEqual(got, map[string]int{"a": 1, "b": 2, "default": 3}) {
-			t.Errorf("got %v", got)
-		}
-		return nil
-	})
-	for address := range entryOwners.Range {
-		t.Errorf("the value at %p outlives its run", address)
+	if got, err := entryOf(`{"A": 1, "B": "2"}`).DecodeJSON[record](); err == nil || got != (record{}) {
+		t.Errorf("got %+v, %v", got, err)
 	}
-}
-
-func TestAnEmptyValueZeroesItsTargetAndAMissingOneIsRefused(t *testing.T) {
-	got := struct{ Note, cache string }{"old", "kept"}
-	if must(0, entryOf("").DecodeJSON(&got)); got.Note != "" || got.cache != "kept" {
-		t.Errorf("got %+v", got)
-	}
-	wantCode(t, Entry{Key: "of a scan with KeysOnly"}.DecodeJSON(new(any)), ErrInvalidArgument)
+	wantCode(t, errorOf(Change{Key: "of a scan with KeysOnly"}.DecodeJSON[any]()), ErrInvalidArgument)
 }
 
 func TestAnUnpairedSurrogateIsKeptOrRefused(t *testing.T) {
 	for _, text := range []string{`"\ud800"`, `["a\uDC00"]`, `{"\ud83d\u0041": 1}`, `"\\\ud800"`, `"\ude00\ud83d"`} {
-		wantCode(t, entryOf(text).DecodeJSON(new(any)), ErrInvalidArgument)
+		wantCode(t, errorOf(entryOf(text).DecodeJSON[any]()), ErrInvalidArgument)
 	}
 	for _, text := range []string{`"\ud83d\ude00\ufffd"`, `"\\ud800\ufffd"`} {
-		must(0, entryOf(text).DecodeJSON(new(string)))
+		must(entryOf(text).DecodeJSON[string]())
 	}
-	var got struct{ Raw json.RawMessage }
-	if must(0, entryOf(`{"raw": "\ud800", "skipped": "\ud800"}`).DecodeJSON(&got)); string(got.Raw) != `"\ud800"` {
+	type record struct{ Raw json.RawMessage }
+	if got := must(entryOf(`{"raw": "\ud800", "skipped": "\ud800"}`).DecodeJSON[record]()); string(got.Raw) != `"\ud800"` {
 		t.Errorf("got %s", got.Raw)
 	}
 }

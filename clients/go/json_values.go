@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding"
 	"encoding/json"
+	"encoding/json/jsontext"
 	jsonv2 "encoding/json/v2"
 	"errors"
 	"fmt"
@@ -22,14 +23,33 @@ const exactDigitsMax = 15
 
 // decodeJSON is json.Unmarshal, but an any gets a json.Number if a float64 would change the digits of an integer.
 func decodeJSON(text []byte, target any) error {
-	if !hasLongNumber(text) || !json.Valid(text) {
+	if !hasLongNumber(text) {
 		return json.Unmarshal(text, target)
 	}
-	decoder := json.NewDecoder(bytes.NewReader(text))
-	decoder.UseNumber()
-	err := decoder.Decode(target)
-	restoreFloats(reflect.ValueOf(target), visits{})
+	return jsonv2.Unmarshal(text, target, json.DefaultOptionsV1(), exactIntegers)
+}
+
+var exactIntegers = jsonv2.WithUnmarshalers(jsonv2.UnmarshalFromFunc(func(from *jsontext.Decoder, to *any) error {
+	if from.PeekKind() != '0' {
+		return errors.ErrUnsupported
+	}
+	text, err := from.ReadValue()
+	*to = numberOf(json.Number(text))
 	return err
+}))
+
+// numberOf returns a float64, unless that would change the number.
+func numberOf(number json.Number) any {
+	float, err := number.Float64()
+	if err != nil {
+		return number
+	}
+	if len(number) > exactDigitsMax && !strings.ContainsAny(string(number), ".eE") {
+		if written, _ := json.Marshal(float); string(written) != string(number) {
+			return number
+		}
+	}
+	return float
 }
 
 // escapes matches a surrogate pair, an unpaired surrogate as its group, or the start of any other escape.
@@ -81,78 +101,6 @@ func (seen visits) isFirst(v reflect.Value) bool {
 	was := seen[at]
 	seen[at] = true
 	return !was
-}
-
-// restoreFloats replaces each json.Number in an any with a float64, unless that would change it.
-func restoreFloats(v reflect.Value, seen visits) {
-	if !v.IsValid() || decodesItself(v.Type()) || !seen.isFirst(v) {
-		return
-	}
-	switch v.Kind() {
-	case reflect.Interface:
-		if number, ok := v.Interface().(json.Number); !ok {
-			restoreFloats(v.Elem(), seen)
-		} else if float, ok := floatOf(number); ok && v.CanSet() && v.NumMethod() == 0 {
-			v.Set(reflect.ValueOf(float))
-		}
-	case reflect.Pointer:
-		restoreFloats(v.Elem(), seen)
-	case reflect.Slice, reflect.Array:
-		for i := 0; i < v.Len() && isComposite(v.Type().Elem()); i++ {
-			restoreFloats(v.Index(i), seen)
-		}
-	case reflect.Map:
-		for entries := v.MapRange(); isComposite(v.Type().Elem()) && entries.Next(); {
-			// The elements of a map cannot be changed in place.
-			element := reflect.New(v.Type().Elem()).Elem()
-			element.SetIterValue(entries)
-			restoreFloats(element, seen)
-			v.SetMapIndex(entries.Key(), element)
-		}
-	case reflect.Struct:
-		for field, value := range v.Fields() {
-			if isJSONField(field) {
-				restoreFloats(value, seen)
-			}
-		}
-	}
-}
-
-func floatOf(number json.Number) (float64, bool) {
-	float, err := number.Float64()
-	if err != nil || len(number) <= exactDigitsMax || strings.ContainsAny(string(number), ".eE") {
-		return float, err == nil
-	}
-	written, _ := json.Marshal(float)
-	return float, string(written) == string(number)
-}
-
-// resetTarget zeroes what decoding can set. It keeps the fields that JSON ignores, and a pointer that an interface
-// holds, through which the caller chooses a type.
-func resetTarget(target any) {
-	if v := reflect.ValueOf(target); v.Kind() == reflect.Pointer && !v.IsNil() {
-		reset(v.Elem(), visits{})
-	}
-}
-
-func reset(v reflect.Value, seen visits) {
-	switch kind := v.Kind(); {
-	case kind == reflect.Struct && !(decodesItself(v.Type()) && v.CanSet()):
-		for field, value := range v.Fields() {
-			if isJSONField(field) {
-				reset(value, seen)
-			}
-		}
-	case kind == reflect.Interface && v.Elem().Kind() == reflect.Pointer && !v.Elem().IsNil():
-		if seen.isFirst(v.Elem()) {
-			reset(v.Elem().Elem(), seen)
-		}
-	case v.CanSet():
-		v.SetZero()
-	case kind == reflect.Pointer && !v.IsNil() && seen.isFirst(v):
-		// The pointer is embedded, and its type is not exported.
-		reset(v.Elem(), seen)
-	}
 }
 
 // encodeJSON is json.Marshal, but also refuses what that would silently lose, and its error has the path.
@@ -281,21 +229,6 @@ func hasExportedFields(t reflect.Type) bool {
 		}
 	}
 	return false
-}
-
-func isComposite(t reflect.Type) bool {
-	switch t.Kind() {
-	case reflect.Interface, reflect.Pointer, reflect.Slice, reflect.Array, reflect.Map, reflect.Struct:
-		return true
-	}
-	return false
-}
-
-func decodesItself(t reflect.Type) bool {
-	t = reflect.PointerTo(t)
-	return t.Implements(reflect.TypeFor[json.Unmarshaler]()) ||
-		t.Implements(reflect.TypeFor[jsonv2.UnmarshalerFrom]()) ||
-		t.Implements(reflect.TypeFor[encoding.TextUnmarshaler]())
 }
 
 // encodesItself follows encoding/json, which calls a method of the pointer only on an addressable value.

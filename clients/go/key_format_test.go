@@ -30,7 +30,7 @@ func TestAfterNarrowsTheLowerBoundOfAType(t *testing.T) {
 	keys := must(NewKeyFormat("o", KeyInteger).Range(KeyBounds{}))
 	for after, want := range map[string]string{"o:5": "o:5", "o:!": keys.Start} {
 		keys.After = after
-		if request := must(newScan(keys, nil)).request; string(request.Start) != want {
+		if request := must(newScan[ReadOption](keys, nil)).request; string(request.Start) != want {
 			t.Errorf("after %s: %v", after, request)
 		}
 	}

@@ -216,14 +216,14 @@ func TestRenewalsDoNotWaitForTheCallsOfTheApplication(t *testing.T) {
 
 // lockChange is a watch response with one change of the lock's key.
 func lockChange(kind, index int) string {
-	return fmt.Sprintf(`kinds: "\%d" keys: "l" values: "" terms: 1 indexes: %d expiries: true `, kind, index)
+	return fmt.Sprintf(`kinds: "\%d" keys: "l" values: "" terms: 1 indexes: %d `, kind, index)
 }
 
 func TestHolderLearnsFromItsWatchThatTheKeyIsGone(t *testing.T) {
-	for _, last := range []string{lockChange(1, 6), lockChange(2, 6), lockChange(4, 5), "reset: true expiries: true"} {
+	for _, last := range []string{lockChange(1, 6), lockChange(2, 6), lockChange(4, 5), "reset: true"} {
 		simulate(t, oneNode, func(w *network) {
 			lock, stream := w.hold(w.connect()), w.nextWatch()
-			stream.send("reset: true expiries: true")
+			stream.send("reset: true")
 			stream.send(lockChange(1, 5))
 			stream.send(lockChange(4, 4))
 			stream.send(lockChange(3, 5) + `cursor: "c1"`)

@@ -20,9 +20,8 @@ const (
 // waiter is one call of Lock or TryLock. It follows the protocol in clients/locks.md:
 //
 //  1. Send a claim. If that succeeds, return the lock.
-//  2. After a rejection with a ticket, poll: send a claim that the leader holds until it is this waiter's turn.
-//  3. After one without a ticket, pause. A cluster of 0.7.0 that is held at a low feature level has no queues.
-//  4. When the call ends without the lock, leave the queue and release a late success, in the background.
+//  2. After a rejection, which has a ticket, poll: send a claim that the leader holds until it is this waiter's turn.
+//  3. When the call ends without the lock, leave the queue and release a late success, in the background.
 //
 // Invariants:
 //
@@ -99,9 +98,6 @@ func (w *waiter) wait(ctx context.Context) (*Lock, error) {
 		if failure, ok := errors.AsType[*Error](err); ok && failure.Code == ErrLocked {
 			failures, state, err = 0, "Another holder has it", nil
 			mismatch = new(mismatchGrace)
-			if w.ticket == 0 && w.id != nil {
-				_ = w.client.sleep(ctx, claimPauseMax)
-			}
 		}
 		if failure, ok := errors.AsType[*Error](err); ok && ctx.Err() == nil {
 			isTransient := (mismatch != nil && mismatch.covers(failure)) || failure.isTransient()
@@ -203,7 +199,6 @@ func waitOf(request *norikvpb.LockWait) time.Duration {
 func (w *waiter) giveUp(ctx context.Context, ticket uint64) {
 	leave := func(ticket uint64) {
 		if w.id != nil {
-			// A node without queues treats this as an ordinary claim.
 			w.release(ctx, w.claim(ctx, w.session, nil, &norikvpb.LockWait{Waiter: w.id, Ticket: ticket, Leave: true}))
 		}
 	}

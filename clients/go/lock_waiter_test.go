@@ -128,17 +128,6 @@ func TestPollsAreLimitedPerKeyAndBySize(t *testing.T) {
 	})
 }
 
-func TestWaiterPausesWithoutATicket(t *testing.T) {
-	simulate(t, oneNode, func(w *network) {
-		startLock(w.Context(), w.connect().Lock)
-		w.nextClaim("").answer("failure {reason: REASON_CHECK current {term: 1 index: 2}}")
-		since := time.Now()
-		w.nextClaim("").queue(7)
-		w.wantElapsed(since, claimPauseMax)
-		w.nextClaim("ticket: 7 wait_ms: 750")
-	})
-}
-
 func TestWaiterFailsWhenItsClusterStaysReplaced(t *testing.T) {
 	countWarnings(t)
 	simulate(t, oneNode, func(w *network) {

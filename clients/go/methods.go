@@ -100,7 +100,7 @@ func (r *row) result() Result {
 }
 
 // Get reads a key. It returns [ErrNotFound] if the key does not exist.
-func (c *Client) Get(ctx context.Context, key string, options ...ReadOption) (Entry, error) {
+func (c *Client) Get(ctx context.Context, key string, options ...GetOption) (Entry, error) {
 	if err := c.checkCaller(ctx); err != nil {
 		return Entry{}, err
 	}
@@ -108,13 +108,13 @@ func (c *Client) Get(ctx context.Context, key string, options ...ReadOption) (En
 }
 
 // get is a Get that the client makes for itself.
-func (c *Client) get(ctx context.Context, key string, options []ReadOption) (Entry, error) {
+func (c *Client) get[O GetOption](ctx context.Context, key string, options []O) (Entry, error) {
 	if err := checkKey(key); err != nil {
 		return Entry{}, err
 	}
 	s := c.newSingle(row{kind: kindGet, key: key})
 	defer c.free(s)
-	if err := s.operation.applyGetOptions(options); err != nil {
+	if err := s.operation.apply(options); err != nil {
 		return Entry{}, err
 	}
 	c.run(ctx, s.call)
@@ -130,21 +130,18 @@ func (c *Client) get(ctx context.Context, key string, options []ReadOption) (Ent
 
 // GetMany reads many keys at one instant, or with [NoSnapshot] or [Stale] each separately. Missing keys are absent from
 // the map.
-func (c *Client) GetMany(ctx context.Context, keys []string, options ...ReadOption) (map[string]Entry, error) {
+func (c *Client) GetMany(ctx context.Context, keys []string, options ...GetManyOption) (map[string]Entry, error) {
 	if err := c.checkCaller(ctx); err != nil {
 		return nil, err
 	}
 	var read operation
-	if err := cmp.Or(read.applyGetManyOptions(options), checkKeys(keys)); err != nil {
+	if err := cmp.Or(read.apply(options), checkKeys(keys)); err != nil {
 		return nil, err
 	}
-	switch stale := read.mayBeStale(); {
-	case stale && read.inSnapshot:
-		return nil, errStaleView
-	case stale || read.noSnapshot || len(keys) <= 1:
+	if read.isStale() || read.noSnapshot || len(keys) <= 1 {
 		return c.getEach(ctx, keys, read)
 	}
-	return foundEntries(c.getInstant(ctx, keys, read.txnLevel()))
+	return foundEntries(c.getInstant(ctx, keys, read.consistency))
 }
 
 func (c *Client) getEach(ctx context.Context, keys []string, like operation) (map[string]Entry, error) {
@@ -177,14 +174,19 @@ type Operation struct {
 // Put returns a put for [Txn.Then], [Client.Batch] or [Client.WriteEach]. It copies the value, so
 // the caller may reuse its buffer for the next put.
 func Put(key string, value []byte, options ...PutOption) Operation {
-	if len(value) <= valueBytesMax {
-		value = slices.Clone(value)
+	return putOf(key, copyOf(value), options)
+}
+
+// copyOf does not copy a value that a put will refuse.
+func copyOf(value []byte) []byte {
+	if len(value) > valueBytesMax {
+		return value
 	}
-	return putOf(key, value, options)
+	return slices.Clone(value)
 }
 
 // putOf is [Put] for a value that stays unchanged until the put has been sent.
-func putOf(key string, value []byte, options []PutOption) Operation {
+func putOf[O PutOption](key string, value []byte, options []O) Operation {
 	put := Operation{row: row{kind: kindPut, key: key, value: value}, err: checkKey(key)}
 	if value == nil {
 		put.row.value = []byte{}
@@ -192,7 +194,7 @@ func putOf(key string, value []byte, options []PutOption) Operation {
 		put.err = invalid("The value has %d bytes; the limit is %d", len(value), valueBytesMax).withKeys(key)
 	}
 	for _, option := range options {
-		if option == nil {
+		if PutOption(option) == nil {
 			put.err = errNilOption
 		} else if err := option.applyToPut(&put.row); err != nil {
 			put.err = err
@@ -258,11 +260,6 @@ func (c *Client) Batch(ctx context.Context, operations ...Operation) ([]Result, 
 		results[i] = rows[i].result()
 	}
 	return results, nil
-}
-
-// Atomic is [Client.Batch].
-func (c *Client) Atomic(ctx context.Context, operations ...Operation) ([]Result, error) {
-	return c.Batch(ctx, operations...)
 }
 
 // WriteEach applies operations independently and in any order. If any fails, the returned error describes the first

@@ -62,15 +62,10 @@ type demands struct {
 
 // operation is the unit of sending and retrying: one row, or the rows of an atomic batch.
 type operation struct {
-	rows           []row
-	consistency    norikvpb.Consistency
-	maxStalenessMs uint32
-	withExpiry     bool
-	inSnapshot     bool
-	noSnapshot     bool
-	keysOnly       bool
-	deadline       time.Time
-	call           *call
+	rows []row
+	readSettings
+	deadline time.Time
+	call     *call
 	demands
 
 	// Guarded by core.mu while the operation is queued or in flight.

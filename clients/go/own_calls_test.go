@@ -20,16 +20,16 @@ func TestEveryCallOfItsOwnClientFailsInAFunctionAndSendsNothing(t *testing.T) {
 	simulate(t, oneNode, func(w *network) {
 		db, ctx := w.connect(), w.Context()
 		callAll := func() {
-			for method := range reflect.TypeOf(db).Methods() {
-				if method.Name == "Close" {
+			for name, method := range methodsOf(db) {
+				if name == "Close" {
 					continue
 				}
-				if err := callWith(ctx, reflect.ValueOf(db).Method(method.Index), -1, reflect.Value{}); err != errOwnCall {
-					w.Errorf("%s: %v", method.Name, err)
+				if err := callWith(ctx, method, -1, reflect.Value{}); err != errOwnCall {
+					w.Errorf("%s: %v", name, err)
 				}
 			}
 		}
-		w.wantSuccess(db.Transact(ctx, func(*Tx) error { callAll(); return nil }))
+		w.wantSuccess(db.transact(ctx, func(*Tx) error { callAll(); return nil }))
 		result := start(func() error {
 			_, err := db.Update(ctx, "a", func(Entry, bool) ([]byte, error) { callAll(); return nil, KeepKey })
 			return err
@@ -49,10 +49,10 @@ func TestOnlyCallsFromAFunctionOfTheSameClientAreRefused(t *testing.T) {
 		db, other, ctx := w.connect(), w.connect(), w.Context()
 		call := func(db *Client, ctx context.Context) error { _, err := db.GetMany(ctx, nil); return err }
 		nested := func(db *Client, ctx context.Context, work func(*Tx) error) func(*Tx) error {
-			return func(*Tx) error { return db.Transact(ctx, work) }
+			return func(*Tx) error { return db.transact(ctx, work) }
 		}
 		var ended context.Context
-		_ = db.Transact(ctx, func(tx *Tx) error { ended = context.WithoutCancel(tx.Context()); return nil })
+		_ = db.transact(ctx, func(tx *Tx) error { ended = context.WithoutCancel(tx.Context()); return nil })
 		outside := Outside(ctx)
 		for name, work := range map[string]func(*Tx) error{
 			"the outer context": func(*Tx) error { return call(db, ctx) },
@@ -64,7 +64,7 @@ func TestOnlyCallsFromAFunctionOfTheSameClientAreRefused(t *testing.T) {
 			"a function within Outside":   nested(db, outside, func(tx *Tx) error { return call(db, tx.Context()) }),
 			"the Outside of the function": nested(db, outside, func(*Tx) error { return call(db, outside) }),
 		} {
-			if err := db.Transact(ctx, work); !errors.Is(err, ErrInvalidArgument) {
+			if err := db.transact(ctx, work); !errors.Is(err, ErrInvalidArgument) {
 				w.Errorf("%s: %v", name, err)
 			}
 		}
@@ -76,10 +76,10 @@ func TestOnlyCallsFromAFunctionOfTheSameClientAreRefused(t *testing.T) {
 			"an ended function":     func(*Tx) error { return <-start(func() error { return call(db, ended) }) },
 			"another client":        func(tx *Tx) error { return call(other, tx.Context()) },
 			"another client's function, elsewhere": func(*Tx) error {
-				return <-start(func() error { return other.Transact(ctx, func(*Tx) error { return call(db, ctx) }) })
+				return <-start(func() error { return other.transact(ctx, func(*Tx) error { return call(db, ctx) }) })
 			},
 		} {
-			if err := db.Transact(ctx, work); err != nil {
+			if err := db.transact(ctx, work); err != nil {
 				w.Errorf("%s: %v", name, err)
 			}
 		}

@@ -42,7 +42,7 @@ func (c *Client) Page(ctx context.Context, keys Range, cursor string, options ..
 	return pageIn(ctx, c, keys, cursor, options)
 }
 
-func pageIn(ctx context.Context, source scanSource, keys Range, cursor string, options []ReadOption) (Page, error) {
+func pageIn[O ReadOption](ctx context.Context, source scanSource, keys Range, cursor string, options []O) (Page, error) {
 	size := cmp.Or(keys.Limit, pageLimitDefault)
 	if size < 0 || size > pageLimitMax {
 		return Page{}, invalid("The limit is %d; a page has from 1 to %d entries", size, pageLimitMax)

@@ -13,34 +13,34 @@ import (
 	"github.com/norikv/norikv/clients/go/norikvpb"
 )
 
-// The compiler rejects an unknown option. These are the options that it accepts for a call which cannot honour them,
-// and the conditions and prefixes without a value, by the type of the parameter.
+// The compiler rejects an option that a call cannot take (options_test.go). These are the invalid values and
+// combinations, and the conditions and prefixes without a value, by the type of the parameter.
 var (
-	wrongPutOptions = [][]PutOption{
-		{nil}, {IfVersion(Version{})}, {IfVersion(Version{1, 1}), IfVersion(Version{1, 2})},
-		{IfAbsent(), IfVersion(Version{1, 1})}, {TTL(0)}, {TTL(-time.Hour)}, {TTL(3600)},
+	wrongExpiries = [][]ExpiryOption{
+		{nil}, {TTL(0)}, {TTL(-time.Hour)}, {TTL(time.Hour), KeepTTL()}, {TTL(NoExpiry), KeepTTL()},
 		{ExpiresAt(time.Now()), TTL(time.Hour)}, {KeepTTL(), ExpiresAt(time.Time{})}, {ExpiresAt(time.Unix(1e12, 0))},
-		{TTL(time.Hour), KeepTTL()}, {TTL(NoExpiry), KeepTTL()}, {IfAbsent(), KeepTTL()}, {MaxAttempts(0)},
-		{Stale(0)}, {KeysOnly()}, {Lease(), Linearizable()}, {ReadOption(nil)},
 		{TTL(time.Hour), TTL(time.Minute)}, {TTL(NoExpiry), TTL(time.Hour)}, {TTL(time.Hour), TTL(NoExpiry)},
 	}
+	wrongLevels    = [][]LevelOption{{Lease(), Linearizable()}}
+	wrongGets      = append(as[GetOption](wrongLevels), [][]GetOption{{nil}, {Stale(5)}, {Stale(0), Linearizable()}}...)
+	wrongGetManys  = append(as[GetManyOption](wrongGets), [][]GetManyOption{{InSnapshot(), NoSnapshot()}, {InSnapshot(), Stale(0)}}...)
 	wrongArguments = byType(
-		wrongPutOptions,
+		wrongExpiries, as[PutOption](wrongExpiries), as[UpdateOption](wrongExpiries),
+		[][]PutOption{
+			{IfVersion(Version{})}, {IfVersion(Version{1, 1}), IfVersion(Version{1, 2})},
+			{IfAbsent(), IfVersion(Version{1, 1})}, {IfAbsent(), KeepTTL()},
+		},
 		[][]DeleteOption{{nil}, {IfVersion(Version{})}, {IfVersion(Version{1, 1}), IfVersion(Version{1, 2})}},
 		[][]VersionOption{{{}}, {IfVersion(Version{1, 1}), IfVersion(Version{1, 2})}},
-		[][]IncrementOption{
-			{nil}, {IfAbsent()}, {IfVersion(Version{1, 1})}, {KeepTTL()}, {MaxAttempts(1)}, {TTL(3600)},
-			{ExpiresAt(time.Now())}, {Lease()}, {Min(1), Min(0)}, {Max(0), Max(1)},
-		},
-		[][]ReadOption{
-			{nil}, {Stale(5)}, {Stale(0), Linearizable()}, {Lease(), Linearizable()}, {InSnapshot(), NoSnapshot()},
-			{InSnapshot(), Stale(0)},
-		},
-		[][]TransactOption{{nil}, {MaxAttempts(0)}, {VersionsTo(nil)}, {Stale(0)}, {NoSnapshot()}},
+		[][]IncrementOption{{nil}, {TTL(0)}, {Min(1), Min(0)}, {Max(0), Max(1)}, {Min(1), Max(0)}},
+		wrongLevels, wrongGets, wrongGetManys, as[ReadOption](wrongGetManys),
+		as[ViewOption](wrongLevels), [][]ViewOption{{nil}},
+		as[UpdateOption](wrongLevels), [][]UpdateOption{{MaxAttempts(0)}},
+		as[TransactOption](wrongLevels), [][]TransactOption{{nil}, {MaxAttempts(0)}, {VersionsTo(nil)}},
 		[][]LockOption{{nil}, {LockTTL(10)}},
 		[][]Operation{
 			{{}}, {Put("a", []byte{}, IfVersion(Version{}))}, {Delete("a", IfVersion(Version{}))},
-			{PutJSON("a", 1, MaxAttempts(1))}, {Increment("a", 1, IfAbsent())}, {Touch("a", 0)},
+			{PutJSON("a", 1, TTL(0))}, {Increment("a", 1, TTL(0))}, {Touch("a", 0)},
 			{PutJSON("a", []byte("1"))}, {PutJSON("a", Entry{})}, {PutJSON("a", &Entry{})},
 		},
 		[]Check{{}, HasVersion("a", Version{}), Absent(""), Present("")},
@@ -54,42 +54,66 @@ var (
 		[]WatchRequest{{}, {Prefixes: []string{"a", ""}}, {Keys: []string{""}}, {All: true, Keys: []string{"a"}}},
 		[][]string{{"a", ""}},
 		[]string{""},
-		[]time.Duration{0, -time.Hour, 3600},
+		[]time.Duration{0, -time.Hour},
 	)
 	validArguments = byType(
 		[]string{"a"}, [][]string{{"a"}}, []time.Duration{time.Hour}, []Range{{Prefix: "a"}},
 		[][]byte{{}}, []any{new(int)},
-		[]func(*Tx) error{func(tx *Tx) error { return tx.Delete("a") }},
+		[]func(*Tx) (any, error){func(tx *Tx) (any, error) { return nil, tx.Delete("a") }},
 		[]func(Entry, bool) ([]byte, error){appendMark},
 	)
 	// These parameters hold no option, condition or prefix. An empty DeletePrefixOption allows nothing.
 	otherParameters = []string{
 		"context.Context", "int64", "interface {}", "[]norikv.DeletePrefixOption",
-		"func(*norikv.Tx) error", "func(norikv.Entry, bool) ([]uint8, error)",
+		"func(*norikv.Tx) (interface {}, error)", "func(norikv.Entry, bool) ([]uint8, error)",
 	}
 	// callRows has a row for each method, with what only that method must refuse.
 	callRows = map[string][]any{
-		"Client.Get Client.GetJSON":                        {[]ReadOption{KeysOnly()}, []ReadOption{InSnapshot()}, []ReadOption{NoSnapshot()}},
-		"Client.GetMany":                                   {[]ReadOption{KeysOnly()}},
-		"Client.Txn Client.Snapshot Client.SnapshotPrefix": {[]ReadOption{Stale(0)}, []ReadOption{NoSnapshot()}},
-		"Client.Put Client.PutJSON":                        {[]PutOption{MaxAttempts(1)}, []PutOption{Lease()}},
-		"Client.Update":                                    {[]PutOption{IfAbsent()}, []PutOption{IfVersion(Version{1, 1})}},
-		"Client.Batch Client.Atomic":                       {[]Operation{Increment("a", 1)}},
-		"Client.DeleteRange":                               {Range{Prefix: "a"}, Range{All: true}, Range{Start: "a", End: "b", Limit: 1}},
-		"Client.WriteEach":                                 {[]Operation{Touch("a", time.Hour)}},
-		"Txn.Then":                                         {[]Operation{Put("a", []byte{}, IfAbsent())}, []Operation{Delete("a", IfVersion(Version{1, 1}))}},
-		"Tx.Put Tx.PutJSON":                                {[]PutOption{IfAbsent()}, []PutOption{MaxAttempts(1)}},
-		"Tx.Scan Tx.Page":                                  {[]ReadOption{Stale(0)}, []ReadOption{InSnapshot()}, []ReadOption{NoSnapshot()}},
-		"Snapshot.Scan Snapshot.Page Snapshot.Count":       {[]ReadOption{Stale(0)}, []ReadOption{NoSnapshot()}},
+		"Client.Batch":       {[]Operation{Increment("a", 1)}},
+		"Client.DeleteRange": {Range{Prefix: "a"}, Range{All: true}, Range{Start: "a", End: "b", Limit: 1}},
+		"Client.WriteEach":   {[]Operation{Touch("a", time.Hour)}},
+		"Txn.Then":           {[]Operation{Put("a", []byte{}, IfAbsent())}, []Operation{Delete("a", IfVersion(Version{1, 1}))}},
 
+		"Client.Get Client.GetJSON Client.GetMany Client.Put Client.PutJSON Client.Update":           nil,
+		"Client.Txn Client.Snapshot Client.SnapshotPrefix":                                           nil,
+		"Tx.Put Tx.PutJSON Tx.Scan Tx.Page Snapshot.Scan Snapshot.Page Snapshot.Count":               nil,
 		"Client.Scan Client.Page Client.Count Client.Watch Client.Close":                             nil,
 		"Client.Delete Client.DeletePrefix Client.Touch Client.Increment Client.IncrementWithExpiry": nil,
-		"Client.Lock Client.TryLock Client.Transact Client.TransactWithOptions":                      nil,
+		"Client.Lock Client.TryLock Client.Transact":                                                 nil,
 		"Snapshot.Get Snapshot.GetJSON Snapshot.GetMany Snapshot.Close":                              nil,
 		"Tx.Get Tx.GetJSON Tx.GetMany Tx.GetWithExpiry Tx.Count Tx.Context":                          nil,
 		"Tx.Check Tx.Delete Tx.Increment Tx.Touch Txn.If Txn.Get Txn.Commit Txn.CounterExpiry":       nil,
 	}
 )
+
+// as converts lists of options to those of another call.
+func as[To, From any](lists [][]From) [][]To {
+	converted := make([][]To, len(lists))
+	for i, list := range lists {
+		for _, option := range list {
+			each, _ := any(option).(To)
+			converted[i] = append(converted[i], each)
+		}
+	}
+	return converted
+}
+
+// methodsOf returns the exported methods of a receiver. Reflection does not find the generic ones.
+func methodsOf(receiver any) map[string]reflect.Value {
+	methods := map[string]reflect.Value{}
+	for method, bound := range reflect.ValueOf(receiver).Methods() {
+		methods[method.Name] = bound
+	}
+	switch receiver := receiver.(type) {
+	case *Client:
+		methods["GetJSON"], methods["Transact"] = reflect.ValueOf(receiver.GetJSON[any]), reflect.ValueOf(receiver.Transact[any])
+	case *Snapshot:
+		methods["GetJSON"] = reflect.ValueOf(receiver.GetJSON[any])
+	case *Tx:
+		methods["GetJSON"] = reflect.ValueOf(receiver.GetJSON[any])
+	}
+	return methods
+}
 
 // byType indexes the elements of slices by their type.
 func byType(lists ...any) map[reflect.Type][]reflect.Value {
@@ -142,7 +166,7 @@ func hasRange(method reflect.Value) bool {
 }
 
 func TestEveryCallRefusesWhatItCannotHonourAndSendsNothing(t *testing.T) {
-	rows := map[string][]any{}
+	rows, functions := map[string][]any{}, exportedFunctions()
 	for names, own := range callRows {
 		for name := range strings.FieldsSeq(names) {
 			rows[name] = own
@@ -156,22 +180,25 @@ func TestEveryCallRefusesWhatItCannotHonourAndSendsNothing(t *testing.T) {
 			reflect.TypeFor[*Snapshot](): func(call func(any)) { call(&Snapshot{db, &snapshotView{bytes: []byte("v")}}) },
 			reflect.TypeFor[*Txn]():      func(call func(any)) { call(db.Txn(w.Context())) },
 			reflect.TypeFor[*Tx](): func(call func(any)) {
-				err := db.Transact(w.Context(), func(tx *Tx) error { call(tx); return tx.Delete("b") })
+				err := db.transact(w.Context(), func(tx *Tx) error { call(tx); return tx.Delete("b") })
 				wantCode(w.T, err, ErrInvalidArgument)
 			},
 		} {
-			for method := range receiver.Methods() {
-				name := receiver.Elem().Name() + "." + method.Name
+			for name := range functions {
+				method, isOwn := strings.CutPrefix(name, receiver.Elem().Name()+".")
+				if !isOwn {
+					continue
+				}
 				own, hasRow := rows[name]
 				if delete(rows, name); !hasRow {
 					w.Errorf("%s has no row in callRows", name)
 				}
-				for at, parameter := range slices.Collect(method.Type.Ins())[1:] {
+				for at, parameter := range slices.Collect(methodsOf(reflect.New(receiver.Elem()).Interface())[method].Type().Ins()) {
 					wrongs := slices.Clone(wrongArguments[parameter])
 					if wrongs == nil && !slices.Contains(otherParameters, parameter.String()) {
 						w.Errorf("%s takes a %v, which wrongArguments lacks", name, parameter)
 					}
-					if method.Name == "Page" && parameter.Kind() == reflect.String {
+					if method == "Page" && parameter.Kind() == reflect.String {
 						continue
 					}
 					for _, each := range own {
@@ -181,7 +208,7 @@ func TestEveryCallRefusesWhatItCannotHonourAndSendsNothing(t *testing.T) {
 					}
 					for i, wrong := range wrongs {
 						use(func(target any) {
-							err := callWith(w.Context(), reflect.ValueOf(target).Method(method.Index), at, wrong)
+							err := callWith(w.Context(), methodsOf(target)[method], at, wrong)
 							if !errors.Is(err, ErrInvalidArgument) {
 								w.Errorf("%s with wrong %v number %d: %v", name, parameter, i, err)
 							}
@@ -247,6 +274,8 @@ func TestAPutIsNotRefusedForItsData(t *testing.T) {
 		{Put("a", nil), Put("a", []byte{})},
 		{PutJSON("a", map[string]int(nil)), Put("a", []byte("null"))},
 		{Put("a", nil, TTL(1500*time.Microsecond)), Put("a", nil, TTL(2*time.Millisecond))},
+		{Put("a", nil, TTL(time.Nanosecond)), Put("a", nil, TTL(time.Millisecond))},
+		{Touch("a", time.Nanosecond), Touch("a", time.Millisecond)},
 		{Put("a", nil, ExpiresAt(time.UnixMicro(1001))), Put("a", nil, ExpiresAt(time.UnixMilli(2)))},
 		{Put("a", nil, ExpiresAt(time.Unix(-1, 0))), Put("a", nil, ExpiresAt(time.UnixMilli(1)))},
 	} {
@@ -262,7 +291,7 @@ func TestAPutIsNotRefusedForItsData(t *testing.T) {
 func TestAnOversizedTransactionStopsAtTheLimit(t *testing.T) {
 	simulate(t, oneNode, func(w *network) {
 		value, puts := make([]byte, valueBytesMax), 0
-		err := w.connect().Transact(w.Context(), func(tx *Tx) error {
+		err := w.connect().transact(w.Context(), func(tx *Tx) error {
 			for ; puts < 1000 && tx.Put(strings.Repeat("k", puts+1), value) == nil; puts++ {
 			}
 			return nil

@@ -5,8 +5,6 @@ import (
 	"errors"
 	"slices"
 	"time"
-
-	"github.com/norikv/norikv/clients/go/norikvpb"
 )
 
 // This file replaces the stream to an endpoint without ending it first. The endpoint may lead to several nodes, or the
@@ -72,10 +70,6 @@ func (b *redialBackoff) take(now time.Time, shortest time.Duration) bool {
 	return true
 }
 
-func (o *operation) mayBeStale() bool {
-	return o.consistency == norikvpb.Consistency_CONSISTENCY_STALE_OK
-}
-
 // noteResult records whether a result shows that the node serves operations.
 func (p *pipeline) noteResult(o *operation, failure *Error) {
 	if failure != nil && failure.Code.isRefusal() {
@@ -85,7 +79,7 @@ func (p *pipeline) noteResult(o *operation, failure *Error) {
 		}
 		p.refusedAt, p.isStalled = now, p.isStalled || p.owed >= stallAfter
 		p.redialIfLast()
-	} else if !p.needsQuorum || !o.mayBeStale() {
+	} else if !p.needsQuorum || !o.isStale() {
 		p.owed, p.isStalled, p.needsQuorum, p.refusedAt = 0, false, false, time.Time{}
 	}
 }

@@ -1,8 +1,6 @@
 package norikv
 
-import (
-	"fmt"
-)
+import "fmt"
 
 // AttemptsOption is an option of transactions and updates. See [MaxAttempts].
 type AttemptsOption struct{ count int }
@@ -11,18 +9,12 @@ type AttemptsOption struct{ count int }
 // call with [ErrConflict]. By default only the deadline limits the runs.
 func MaxAttempts(count int) AttemptsOption { return AttemptsOption{count} }
 
-func (o AttemptsOption) applyToPut(*row) error {
-	return invalid("MaxAttempts is an option of Update and of transactions; a plain write has no function to rerun")
-}
-
-func (o AttemptsOption) applyToIncrement(*Operation) error { return o.applyToPut(nil) }
-
 // reruns is the state that the runs of one call of Transact or Update share. clients/views.md has the rules.
 type reruns struct {
 	subject     string
 	maxAttempts int
 	conflicts   int
-	targets     jsonTargets
+	levels      []LevelOption
 }
 
 func (r *reruns) limit(option AttemptsOption) error {
@@ -32,10 +24,9 @@ func (r *reruns) limit(option AttemptsOption) error {
 	return nil
 }
 
-// call runs the function once.
-func (r *reruns) call(c *core, s *scope, function func()) {
-	r.targets.beginRun()
-	s.run(c, function)
+func (r *reruns) readAt(option LevelOption) error {
+	r.levels = append(r.levels, option)
+	return nil
 }
 
 // countConflict returns an error if the call must end.

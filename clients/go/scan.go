@@ -108,9 +108,8 @@ func (c *Client) Count(ctx context.Context, keys Range, options ...ReadOption) (
 type scan struct {
 	keys Range
 	// request asks for the next page.
-	request    *norikvpb.ScanRequest
-	inSnapshot bool
-	noSnapshot bool
+	request *norikvpb.ScanRequest
+	readSettings
 	// count is the sum of the pages of a count, and lastKey the last key that a scan has delivered.
 	count   int64
 	lastKey string
@@ -126,7 +125,7 @@ type scanSource interface {
 	runScan(context.Context, *scan, pageFunc) error
 }
 
-func scanIn(ctx context.Context, source scanSource, keys Range, options []ReadOption) iter.Seq2[Entry, error] {
+func scanIn[O ReadOption](ctx context.Context, source scanSource, keys Range, options []O) iter.Seq2[Entry, error] {
 	return func(yield func(Entry, error) bool) {
 		s, err := newScan(keys, options)
 		if err == nil {
@@ -138,7 +137,7 @@ func scanIn(ctx context.Context, source scanSource, keys Range, options []ReadOp
 	}
 }
 
-func countIn(ctx context.Context, source scanSource, keys Range, options []ReadOption) (int64, error) {
+func countIn[O ReadOption](ctx context.Context, source scanSource, keys Range, options []O) (int64, error) {
 	s, err := newScan(keys, options)
 	if err != nil {
 		return 0, err
@@ -155,7 +154,7 @@ func countIn(ctx context.Context, source scanSource, keys Range, options []ReadO
 }
 
 func (c *Client) runScan(ctx context.Context, s *scan, take pageFunc) error {
-	if s.inSnapshot || (!s.noSnapshot && !s.isStale()) {
+	if !s.noSnapshot && !s.isStale() {
 		return c.scanInstant(ctx, s, take)
 	}
 	return c.scanCurrent(ctx, s, take)
@@ -166,8 +165,6 @@ func (c *Client) scanCurrent(ctx context.Context, s *scan, take pageFunc) error 
 }
 
 func (c *Client) fetchPage(ctx context.Context, request *norikvpb.ScanRequest) (*norikvpb.ScanResponse, error) {
-	// A node of 0.7.0 takes 0 for a lease.
-	request.Consistency = cmp.Or(request.Consistency, norikvpb.Consistency_CONSISTENCY_LINEARIZABLE)
 	page := new(norikvpb.ScanResponse)
 	err := c.exchange(ctx, kindScan, "", demands{scan: request}, request, page)
 	return page, err
@@ -219,16 +216,12 @@ func (s *scan) eachEntry(yield func(Entry, error) bool) pageFunc {
 	}
 }
 
-func (s *scan) isStale() bool {
-	return s.request.Consistency == norikvpb.Consistency_CONSISTENCY_STALE_OK
-}
-
 // keysIn counts the keys of a page, which has either entries or a count.
 func keysIn(page *norikvpb.ScanResponse) int { return int(page.Count) + len(page.Entries) }
 
-func newScan(r Range, options []ReadOption) (*scan, error) {
-	var read operation
-	if err := read.applyReadOptions(options); err != nil {
+func newScan[O ReadOption](r Range, options []O) (*scan, error) {
+	var read readSettings
+	if err := read.apply(options); err != nil {
 		return nil, err
 	}
 	if err := r.check(); err != nil {
@@ -253,5 +246,5 @@ func newScan(r Range, options []ReadOption) (*scan, error) {
 	if r.End != "" {
 		request.End = []byte(r.End)
 	}
-	return &scan{keys: r, request: request, inSnapshot: read.inSnapshot, noSnapshot: read.noSnapshot}, nil
+	return &scan{keys: r, request: request, readSettings: read}, nil
 }

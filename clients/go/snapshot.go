@@ -43,13 +43,13 @@ type snapshotView struct {
 // overwritten values for it. ctx and the options, [Linearizable] or [Lease], apply only to opening it.
 //
 // It fails with [ErrResourceExhausted] if too many are open.
-func (c *Client) Snapshot(ctx context.Context, options ...ReadOption) (*Snapshot, error) {
+func (c *Client) Snapshot(ctx context.Context, options ...LevelOption) (*Snapshot, error) {
 	return c.snapshotWith(ctx, "", options)
 }
 
 // SnapshotPrefix is like [Client.Snapshot], for the keys with a prefix. Other reads fail with [ErrInvalidArgument].
 // With a whole hash tag in the prefix, the snapshot needs only that tag's Raft group.
-func (c *Client) SnapshotPrefix(ctx context.Context, prefix string, options ...ReadOption) (*Snapshot, error) {
+func (c *Client) SnapshotPrefix(ctx context.Context, prefix string, options ...LevelOption) (*Snapshot, error) {
 	if prefix == "" {
 		return nil, invalid("The prefix is empty; for a snapshot of all keys, call Snapshot")
 	}
@@ -59,11 +59,11 @@ func (c *Client) SnapshotPrefix(ctx context.Context, prefix string, options ...R
 	return c.snapshotWith(ctx, prefix, options)
 }
 
-func (c *Client) snapshotWith(ctx context.Context, prefix string, options []ReadOption) (*Snapshot, error) {
+func (c *Client) snapshotWith(ctx context.Context, prefix string, options []LevelOption) (*Snapshot, error) {
 	if err := c.checkCaller(ctx); err != nil {
 		return nil, err
 	}
-	level, err := txnLevelOf(options)
+	level, err := levelOf(options)
 	if err != nil {
 		return nil, err
 	}
@@ -158,17 +158,17 @@ func (s *Snapshot) GetMany(ctx context.Context, keys []string) (map[string]Entry
 }
 
 // Scan is like [Client.Scan]. It keeps the snapshot alive while the loop takes an entry at least once a day.
-func (s *Snapshot) Scan(ctx context.Context, keys Range, options ...ReadOption) iter.Seq2[Entry, error] {
+func (s *Snapshot) Scan(ctx context.Context, keys Range, options ...ViewOption) iter.Seq2[Entry, error] {
 	return scanIn(ctx, s, keys, options)
 }
 
 // Count is like [Client.Count].
-func (s *Snapshot) Count(ctx context.Context, keys Range, options ...ReadOption) (int64, error) {
+func (s *Snapshot) Count(ctx context.Context, keys Range, options ...ViewOption) (int64, error) {
 	return countIn(ctx, s, keys, options)
 }
 
 // Page is like [Client.Page].
-func (s *Snapshot) Page(ctx context.Context, keys Range, cursor string, options ...ReadOption) (Page, error) {
+func (s *Snapshot) Page(ctx context.Context, keys Range, cursor string, options ...ViewOption) (Page, error) {
 	return pageIn(ctx, s, keys, cursor, options)
 }
 
@@ -202,15 +202,7 @@ func (s *Snapshot) read(ctx context.Context, keys []string) ([]ReadResult, error
 	})
 }
 
-var errStaleView = invalid("Reads in a snapshot or a transaction are never stale; remove Stale")
-
 func (s *Snapshot) runScan(ctx context.Context, scan *scan, take pageFunc) error {
-	if scan.isStale() {
-		return errStaleView
-	}
-	if scan.noSnapshot {
-		return invalid("NoSnapshot does not apply in a snapshot; scan through the client")
-	}
 	has := func(bound string) bool { return strings.HasPrefix(bound, s.view.prefix) }
 	if keys := scan.keys; !has(keys.Prefix) && (!has(keys.Start) || !has(keys.End)) {
 		return invalid("The range reaches outside the snapshot's prefix; give the scan that prefix")

@@ -99,16 +99,6 @@ func TestASnapshotSplitsLargeReadsAndEndsWithItsClient(t *testing.T) {
 	})
 }
 
-func TestInSnapshotIsRefusedWhereItWouldHaveNoEffect(t *testing.T) {
-	simulate(t, oneNode, func(w *network) {
-		db := w.connect()
-		_, err := db.Get(w.Context(), "a", InSnapshot())
-		wantCode(w.T, err, ErrInvalidArgument)
-		_, err = db.Count(w.Context(), Range{All: true}, InSnapshot(), Stale(0))
-		wantCode(w.T, err, ErrInvalidArgument)
-	})
-}
-
 func TestTheFirstPageOpensTheSnapshotOfACount(t *testing.T) {
 	simulate(t, oneNode, func(w *network) {
 		db := w.connect()

@@ -22,7 +22,7 @@ const (
 // least loaded of the near replicas. The README of norikv-protocol has the rule, under "Stale gets". For any other
 // operation it returns the leader, which is nil unless it is available. The caller holds c.mu.
 func (c *core) replicaFor(o *operation, leader *pipeline) *pipeline {
-	if !o.mayBeStale() || o.demands.scan != nil || (o.maxStalenessMs > 0 && o.maxStalenessMs < followerStalenessMs) {
+	if !o.isStale() || o.demands.scan != nil || (o.maxStalenessMs > 0 && o.maxStalenessMs < followerStalenessMs) {
 		return leader
 	}
 	current := c.currentReplicas(o.rows[0].key, leader, make([]*pipeline, 0, 8))

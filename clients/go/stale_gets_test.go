@@ -20,7 +20,7 @@ func TestStaleGetsAreSpreadOverCurrentReplicasUnderLoad(t *testing.T) {
 			name   string
 			roles  roles
 			gets   int
-			option ReadOption
+			option GetOption
 			want   []int
 		}{
 			{"nodes without a role", nil, 192, Stale(0), []int{192, 0, 0}},

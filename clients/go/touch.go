@@ -19,7 +19,7 @@ func Touch(key string, ttl time.Duration) Operation {
 	return touch
 }
 
-// Touch makes a key expire after ttl, which is at least 1ms or [NoExpiry]. The value and the version stay the same. It
+// Touch makes a key expire after ttl, which is positive or [NoExpiry]. The value and the version stay the same. It
 // reports whether the key exists.
 //
 // With [IfVersion], it fails with [ErrVersionMismatch] unless the key has that version.

@@ -28,7 +28,9 @@ type contention struct {
 	at   time.Time
 }
 
-// Transact runs work as one strictly serializable transaction, and commits its writes if it returns nil.
+// Transact runs work as one strictly serializable transaction, and commits its writes if it returns no error. It
+// returns the result of the run that has committed, or with an error the zero value. So work needs no variable outside
+// it, in which an aborted run could leave data. A function without a result returns (any, error).
 //
 // If something that work has read changes before the commit, work runs again, so it should have no other effects. It
 // never sees a mixed state: such a read fails with [ErrConflict], and then work runs again whatever it returns, and
@@ -40,22 +42,16 @@ type contention struct {
 //
 // Read and write through tx. While work runs, any call of this client is an [ErrInvalidArgument] if it is made on the
 // goroutine of work, or with [Tx.Context]. For a deliberate call, see [Outside].
-func (c *Client) Transact(ctx context.Context, work func(tx *Tx) error) error {
-	return c.TransactWithOptions(ctx, work)
-}
-
-// Transact is like [Client.TransactWithOptions], and returns the result of the run that has committed. With an error,
-// it returns the zero value. So work needs no variable outside it, in which an aborted run could leave data.
 //
 // An iterator or a channel as the result is an [ErrInvalidArgument], because its work would follow the commit.
-func Transact[T any](
-	ctx context.Context, c *Client, work func(tx *Tx) (T, error), options ...TransactOption,
+func (c *Client) Transact[T any](
+	ctx context.Context, work func(tx *Tx) (T, error), options ...TransactOption,
 ) (T, error) {
 	var result, zero T
 	if work == nil {
-		return zero, errNilFunction
+		return zero, invalid("The function of Transact is nil")
 	}
-	err := c.TransactWithOptions(ctx, func(tx *Tx) (err error) {
+	err := c.transact(ctx, func(tx *Tx) (err error) {
 		result, err = work(tx)
 		if t := reflect.TypeOf(result); err == nil && t != nil && (t.Kind() == reflect.Chan || t.PkgPath() == "iter") {
 			return tx.use(func() error {
@@ -71,17 +67,12 @@ func Transact[T any](
 	return result, nil
 }
 
-var errNilFunction = invalid("The function of Transact is nil")
-
 // TransactOption is [MaxAttempts], [VersionsTo], [Linearizable] or [Lease].
 type TransactOption interface{ applyToTransact(*transactCall) error }
 
 func (o AttemptsOption) applyToTransact(call *transactCall) error { return call.limit(o) }
 
-func (o ReadOption) applyToTransact(call *transactCall) error {
-	call.readOptions = append(call.readOptions, o)
-	return nil
-}
+func (o LevelOption) applyToTransact(call *transactCall) error { return call.readAt(o) }
 
 type versionsOption struct{ target *map[string]Version }
 
@@ -100,17 +91,12 @@ func (o versionsOption) applyToTransact(call *transactCall) error {
 // transactCall is the state that the runs of one transaction share.
 type transactCall struct {
 	*reruns
-	versions    *map[string]Version
-	readOptions []ReadOption
+	versions *map[string]Version
 	// conflict describes the latest conflict, and conflictKey names its key or range.
 	conflict, conflictKey string
 }
 
-// TransactWithOptions is [Client.Transact] with options.
-func (c *Client) TransactWithOptions(ctx context.Context, work func(tx *Tx) error, options ...TransactOption) error {
-	if work == nil {
-		return errNilFunction
-	}
+func (c *Client) transact(ctx context.Context, work func(tx *Tx) error, options ...TransactOption) error {
 	if err := c.checkCaller(ctx); err != nil {
 		return err
 	}
@@ -123,7 +109,7 @@ func (c *Client) TransactWithOptions(ctx context.Context, work func(tx *Tx) erro
 			return err
 		}
 	}
-	level, err := txnLevelOf(call.readOptions)
+	level, err := levelOf(call.levels)
 	if err != nil {
 		return err
 	}
@@ -279,7 +265,6 @@ func (tx *Tx) run(work func(*Tx) error) (err error) {
 		tx.mu.Lock()
 		defer tx.mu.Unlock()
 		tx.hasEnded = true
-		tx.runs.targets.endRun()
 		if tx.failure == nil && tx.inFlight > 0 {
 			// A commit would lack the writes that follow those reads.
 			tx.failure = invalid("The function of Transact returned while a goroutine was reading. %s. "+
@@ -290,7 +275,7 @@ func (tx *Tx) run(work func(*Tx) error) (err error) {
 			_ = recover()
 		}
 	}()
-	tx.runs.call(tx.client.core, tx.scope, func() { err = work(tx) })
+	tx.scope.run(tx.client.core, func() { err = work(tx) })
 	return err
 }
 

@@ -33,20 +33,18 @@ func (tx *Tx) GetWithExpiry(key string) (Entry, error) {
 		results[0] = ReadResult{entry, true}
 		return true
 	}))
-	tx.own(results)
 	return onlyEntry(results, tx.failIfRefused(err))
 }
 
 // GetMany is like [Tx.Get], but reads up to 1,000 keys per round trip. Missing keys are absent from the map.
 func (tx *Tx) GetMany(keys []string) (map[string]Entry, error) { return foundEntries(tx.read(keys)) }
 
-// Scan is like [Client.Scan], and takes [KeysOnly] and [IncludeExpiry]. It sees the writes that were buffered when the
-// loop began, and a put has the zero Version. An incremented key in the range is an [ErrInvalidArgument], unless only
-// the keys are read. Whole pages become conditions of the commit, so prefer a Limit to a break.
-func (tx *Tx) Scan(keys Range, options ...ReadOption) iter.Seq2[Entry, error] {
+// Scan is like [Client.Scan]. It sees the writes that were buffered when the loop began, and a put has the zero
+// Version. An incremented key in the range is an [ErrInvalidArgument], unless only the keys are read. Whole pages become
+// conditions of the commit, so prefer a Limit to a break.
+func (tx *Tx) Scan(keys Range, options ...ViewOption) iter.Seq2[Entry, error] {
 	return func(yield func(Entry, error) bool) {
 		scanIn(tx.ctx, tx, keys, options)(func(entry Entry, err error) bool {
-			tx.own([]ReadResult{{Entry: entry}})
 			return yield(entry, tx.failIfRefused(err))
 		})
 	}
@@ -54,16 +52,13 @@ func (tx *Tx) Scan(keys Range, options ...ReadOption) iter.Seq2[Entry, error] {
 
 // Count is like [Client.Count], with the rules of [Tx.Scan].
 func (tx *Tx) Count(keys Range) (int64, error) {
-	count, err := countIn(tx.ctx, tx, keys, nil)
+	count, err := countIn[ViewOption](tx.ctx, tx, keys, nil)
 	return count, tx.failIfRefused(err)
 }
 
 // Page is like [Client.Page], with the rules of [Tx.Scan].
-func (tx *Tx) Page(keys Range, cursor string, options ...ReadOption) (Page, error) {
+func (tx *Tx) Page(keys Range, cursor string, options ...ViewOption) (Page, error) {
 	page, err := pageIn(tx.ctx, tx, keys, cursor, options)
-	for _, entry := range page.Entries {
-		tx.own([]ReadResult{{Entry: entry}})
-	}
 	return page, tx.failIfRefused(err)
 }
 
@@ -120,18 +115,7 @@ func (tx *Tx) read(keys []string) ([]ReadResult, error) {
 	for i := range results {
 		results[i].Value = bytes.Clone(results[i].Value)
 	}
-	tx.own(results)
 	return results, tx.failIfRefused(err)
-}
-
-// own does nothing after the end of the run, when nothing would release the values.
-func (tx *Tx) own(results []ReadResult) {
-	_ = tx.use(func() error {
-		for _, result := range results {
-			tx.runs.targets.own(result.Value)
-		}
-		return nil
-	})
 }
 
 // fetch calls request without the lock, and then record with it. An error of request fails the run.
@@ -176,12 +160,6 @@ func (tx *Tx) sendUnlessOpen(request *norikvpb.TxnRequest, onlyToOpen bool) (*no
 }
 
 func (tx *Tx) runScan(ctx context.Context, s *scan, take pageFunc) error {
-	if s.isStale() {
-		return errStaleView
-	}
-	if s.inSnapshot || s.noSnapshot {
-		return invalid("InSnapshot and NoSnapshot do not apply in a transaction, which always reads at one instant")
-	}
 	var own *overlay
 	err := tx.use(func() (err error) {
 		own, err = newOverlay(s.request, tx.writes.list)

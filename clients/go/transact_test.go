@@ -14,7 +14,6 @@ import (
 	"time"
 
 	"github.com/norikv/norikv/clients/go/norikvpb"
-	"google.golang.org/protobuf/proto"
 )
 
 const (
@@ -34,7 +33,8 @@ func (w *network) transact(work func(*Tx) error) <-chan error {
 				err = fmt.Errorf("%w: %v", errPanicked, value)
 			}
 		}()
-		return db.Transact(w.Context(), work)
+		_, err = db.Transact(w.Context(), func(tx *Tx) (any, error) { return nil, work(tx) })
+		return err
 	})
 }
 
@@ -43,34 +43,21 @@ func (w *network) failNext(code norikvpb.ErrorCode) {
 	n.fail(frame, &norikvpb.ErrorDetail{Code: code})
 }
 
-func TestARerunDecodesAScannedEntryWithoutTheAbortedRunsData(t *testing.T) {
-	for _, first := range []func(*Tx) Entry{
-		func(tx *Tx) Entry { return must(tx.Page(Range{All: true}, "")).Entries[0] },
-		func(tx *Tx) (entry Entry) {
-			for entry = range tx.Scan(Range{All: true}) {
-			}
-			return entry
-		},
-	} {
-		simulate(t, oneNode, func(w *network) {
-			var roles map[string]int
-			result := w.transact(func(tx *Tx) error { tx.Delete("z"); return first(tx).DecodeJSON(&roles) })
-			serveRun := func(value string) {
-				w.serveTxn(`open_view: VIEW_KIND_TRANSACTION`, `view: "v"`)
-				n, frame := w.arrival()
-				entries := []*norikvpb.ScanEntry{{Key: []byte("a"), Value: []byte(value)}}
-				n.value(frame, must(proto.Marshal(&norikvpb.ScanResponse{Entries: entries, Covered: &norikvpb.KeyRange{}})))
-			}
-			serveRun(`{"bob": 1}`)
-			w.failNext(conflict)
-			serveRun(`{"ann": 1}`)
-			n, frame := w.arrival()
-			n.answer(frame, &norikvpb.TxnResponse{Writes: []*norikvpb.TxnWriteResult{{}}})
-			if w.wantSuccess(<-result); !maps.Equal(roles, map[string]int{"ann": 1}) {
-				w.Errorf("got %v", roles)
-			}
+func TestARerunDecodesWithoutTheAbortedRunsData(t *testing.T) {
+	simulate(t, oneNode, func(w *network) {
+		var roles map[string]int
+		result := w.transact(func(tx *Tx) (err error) {
+			roles, err = tx.GetJSON[map[string]int]("a")
+			return errors.Join(err, tx.Delete("z"))
 		})
-	}
+		w.serveTxn(openAndGetA, `view: "v" reads {found: true value: '{"bob": 1}' version {term: 1 index: 2}}`)
+		w.failNext(conflict)
+		w.serveTxn(openAndGetA, `view: "v" reads {found: true value: '{"ann": 1}' version {term: 1 index: 3}}`)
+		w.serveTxn("", `writes {}`)
+		if w.wantSuccess(<-result); !maps.Equal(roles, map[string]int{"ann": 1}) {
+			w.Errorf("got %v", roles)
+		}
+	})
 }
 
 func TestTransactNamesTheLatestConflictWhenItOpensAView(t *testing.T) {
@@ -78,7 +65,7 @@ func TestTransactNamesTheLatestConflictWhenItOpensAView(t *testing.T) {
 		db := w.connect()
 		call := func() <-chan error {
 			return start(func() error {
-				return db.Transact(w.Context(), func(tx *Tx) error {
+				return db.transact(w.Context(), func(tx *Tx) error {
 					_, _ = tx.Get("a")
 					_, _ = tx.Get("b")
 					return nil
@@ -171,7 +158,7 @@ func TestAnIgnoredInvalidReadOrWriteFailsTheTransaction(t *testing.T) {
 	simulate(t, oneNode, func(w *network) {
 		for _, write := range []func(*Tx){
 			func(tx *Tx) { tx.Put("", []byte{}) },
-			func(tx *Tx) { tx.Put("a", []byte{}, IfAbsent()) },
+			func(tx *Tx) { tx.Put("a", []byte{}, TTL(0)) },
 			func(tx *Tx) { tx.PutJSON("a", math.NaN()) },
 			func(tx *Tx) { tx.Check(Check{}) },
 			func(tx *Tx) { tx.Touch("a", time.Hour); tx.Increment("a", 1) },
@@ -228,7 +215,7 @@ func TestTransactReturnsOnlyTheResultOfACommittedRun(t *testing.T) {
 		var versions map[string]Version
 		work := func(tx *Tx) (string, error) { return string(must(tx.Get("a")).Value), tx.Delete("b") }
 		result := returning(w, "1", func() (string, error) {
-			return Transact(w.Context(), db, work, VersionsTo(&versions))
+			return db.Transact(w.Context(), work, VersionsTo(&versions))
 		})
 		w.serveTxn(openAndGetA, foundA)
 		w.serveTxn("", `writes {version {term: 1 index: 3}}`)
@@ -237,7 +224,7 @@ func TestTransactReturnsOnlyTheResultOfACommittedRun(t *testing.T) {
 			w.Errorf("got %v", versions)
 		}
 		result = start(func() error {
-			value, err := Transact(w.Context(), db, work, VersionsTo(&versions), MaxAttempts(1))
+			value, err := db.Transact(w.Context(), work, VersionsTo(&versions), MaxAttempts(1))
 			if value != "" || versions != nil {
 				w.Errorf("got %q and %v with an error", value, versions)
 			}
@@ -246,7 +233,7 @@ func TestTransactReturnsOnlyTheResultOfACommittedRun(t *testing.T) {
 		w.serveTxn(openAndGetA, foundA)
 		w.failNext(conflict)
 		wantCode(w.T, <-result, ErrConflict)
-		_, err := Transact(w.Context(), db, func(tx *Tx) (any, error) { return tx.Scan(Range{All: true}), tx.Delete("b") })
+		_, err := db.Transact(w.Context(), func(tx *Tx) (any, error) { return tx.Scan(Range{All: true}), tx.Delete("b") })
 		wantCode(w.T, err, ErrInvalidArgument)
 		w.wantNoFrames(time.Second)
 	})
@@ -291,7 +278,7 @@ func TestScansOverBufferedWritesAgreeWithASortedMap(t *testing.T) {
 			}
 			return sorted
 		}
-		s := must(newScan(keys, nil))
+		s := must(newScan[ReadOption](keys, nil))
 		own := must(newOverlay(s.request, tx.writes.list))
 		left, rest := inOrder(stored), keys
 		var got, want []string

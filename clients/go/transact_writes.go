@@ -9,10 +9,10 @@ import (
 	"github.com/norikv/norikv/clients/go/norikvpb"
 )
 
-// Put buffers a put of a copy of the value. The options are [TTL], [ExpiresAt] and [KeepTTL]. If the key of a
-// KeepTTL does not exist, the transaction fails with [ErrVersionMismatch].
-func (tx *Tx) Put(key string, value []byte, options ...PutOption) error {
-	return tx.write(Put(key, value, options...))
+// Put buffers a put of a copy of the value. If the key of a [KeepTTL] does not exist, the transaction fails with
+// [ErrVersionMismatch].
+func (tx *Tx) Put(key string, value []byte, options ...ExpiryOption) error {
+	return tx.write(putOf(key, copyOf(value), options))
 }
 
 // Delete buffers a delete.
@@ -78,9 +78,6 @@ func (tx *Tx) buffer(write Operation) error {
 	key := write.row.key
 	if write.err != nil {
 		return write.err
-	}
-	if write.row.hasCondition() {
-		return invalid("IfAbsent and IfVersion do not apply in a transaction; read the key, or use Tx.Check")
 	}
 	merged := write
 	first, hasFirst := tx.writes.get(key)

@@ -124,10 +124,8 @@ type Txn struct {
 //	if err == nil && !result.Succeeded {
 //		fmt.Println("not booked:", result.Failure.Reason)
 //	}
-//
-// The options are [Linearizable] and [Lease].
-func (c *Client) Txn(ctx context.Context, options ...ReadOption) *Txn {
-	level, err := txnLevelOf(options)
+func (c *Client) Txn(ctx context.Context, options ...LevelOption) *Txn {
+	level, err := levelOf(options)
 	t := c.txnAt(ctx, level)
 	t.err = err
 	return t

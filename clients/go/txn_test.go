@@ -175,16 +175,15 @@ func TestInvalidOrEmptyTxnSendsNothing(t *testing.T) {
 		db, large := w.connect(), make([]byte, valueBytesMax)
 		txn := func() *Txn { return db.Txn(w.Context()) }
 		for text, invalid := range map[string]*Txn{
-			"check 1: It is empty":      txn().If(Absent("a"), Check{}),
-			"check 0: The version":      txn().If(HasVersion("a", Version{Term: 1 << 53})),
-			"read 0: The key is empty":  txn().Get(""),
-			"write 0: It is empty":      txn().Then(Operation{}),
-			"to Txn.If":                 txn().Then(Put("a", []byte{}, IfAbsent())),
-			"not apply to an increment": txn().Then(Increment("a", 1, IfVersion(Version{1, 1}))),
-			"above Max":                 txn().Then(Increment("a", 1, Min(2), Max(1))),
-			"at least 1ms":              txn().Then(Touch("a", 0)),
-			"the limit is 1000":         txn().Get(slices.Repeat([]string{"a"}, txnOperationsMax)...).If(Absent("a")),
-			"the limit is 2 MiB":        txn().Then(Put("a", large), Put("b", large)),
+			"check 1: It is empty":     txn().If(Absent("a"), Check{}),
+			"check 0: The version":     txn().If(HasVersion("a", Version{Term: 1 << 53})),
+			"read 0: The key is empty": txn().Get(""),
+			"write 0: It is empty":     txn().Then(Operation{}),
+			"to Txn.If":                txn().Then(Put("a", []byte{}, IfAbsent())),
+			"above Max":                txn().Then(Increment("a", 1, Min(2), Max(1))),
+			"must be positive":         txn().Then(Touch("a", 0)),
+			"the limit is 1000":        txn().Get(slices.Repeat([]string{"a"}, txnOperationsMax)...).If(Absent("a")),
+			"the limit is 2 MiB":       txn().Then(Put("a", large), Put("b", large)),
 		} {
 			_, err := invalid.Commit()
 			wantError(w.T, err, ErrInvalidArgument, text)

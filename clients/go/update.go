@@ -21,6 +21,18 @@ var (
 	KeepKey = errors.New("norikv: keep the key")
 )
 
+// UpdateOption is [TTL], [ExpiresAt], [KeepTTL], [MaxAttempts], [Linearizable] or [Lease].
+type UpdateOption interface{ applyToUpdate(*updateCall) error }
+
+func (o AttemptsOption) applyToUpdate(call *updateCall) error { return call.limit(o) }
+
+func (o LevelOption) applyToUpdate(call *updateCall) error { return call.readAt(o) }
+
+type updateCall struct {
+	reruns
+	expiry []PutOption
+}
+
 // Update replaces the value of a key with the result of change, and returns the stored entry. If the key does not
 // exist, found is false and current is the zero Entry.
 //
@@ -30,48 +42,36 @@ var (
 // is from [Outside].
 //
 // If change returns an error, Update writes nothing and returns that error unchanged. A nil value is an empty one; to
-// write nothing, return [KeepKey]. The options are [TTL], [ExpiresAt], [KeepTTL], [MaxAttempts], [Linearizable] and
-// [Lease]. The key keeps its expiry, unless TTL or ExpiresAt replaces it, or TTL removes it with [NoExpiry]. current has
-// the key's expiry, but the returned entry does not.
+// write nothing, return [KeepKey]. The key keeps its expiry, unless [TTL] or [ExpiresAt] replaces it, or TTL removes it
+// with [NoExpiry]. current has the key's expiry, but the returned entry does not.
 //
 // After [KeepKey], Update returns current. After [DeleteKey], it returns the zero Entry.
 func (c *Client) Update(
-	ctx context.Context, key string, change func(current Entry, found bool) ([]byte, error), options ...PutOption,
+	ctx context.Context, key string, change func(current Entry, found bool) ([]byte, error), options ...UpdateOption,
 ) (Entry, error) {
 	if err := c.checkCaller(ctx); err != nil {
 		return Entry{}, err
 	}
-	runs := &reruns{subject: "update"}
-	var putOptions []PutOption
-	var readOptions []ReadOption
+	if change == nil {
+		return Entry{}, invalid("The function of Update is nil")
+	}
+	runs := &updateCall{subject: "update"}
 	for _, option := range options {
-		switch option := option.(type) {
-		case ReadOption:
-			readOptions = append(readOptions, option)
-		case AttemptsOption:
-			if err := runs.limit(option); err != nil {
-				return Entry{}, err
-			}
-		default:
-			putOptions = append(putOptions, option)
+		if option == nil {
+			return Entry{}, errNilOption
+		}
+		if err := option.applyToUpdate(runs); err != nil {
+			return Entry{}, err
 		}
 	}
-	if _, err := txnLevelOf(readOptions); err != nil {
-		return Entry{}, err
-	}
-	template := Put(key, []byte{}, putOptions...)
-	switch {
-	case template.err != nil:
+	template := putOf(key, nil, runs.expiry)
+	if template.err != nil {
 		return Entry{}, template.err
-	case template.row.hasCondition():
-		return Entry{}, invalid("Update sets its own condition; remove IfAbsent or IfVersion, or use Put")
-	case change == nil:
-		return Entry{}, invalid("The function of Update is nil")
 	}
 	ctx, cancel := context.WithDeadline(ctx, c.deadlineOf(ctx))
 	defer cancel()
 	for {
-		current, err := c.get(ctx, key, readOptions)
+		current, err := c.get(ctx, key, runs.levels)
 		found := err == nil
 		if !found && !errors.Is(err, ErrNotFound) {
 			return Entry{}, err
@@ -79,11 +79,7 @@ func (c *Client) Update(
 		var stored Entry
 		var value []byte
 		var outcome error
-		runs.call(c.core, newScope(ctx), func() {
-			runs.targets.own(current.Value)
-			defer runs.targets.endRun()
-			value, outcome = change(current, found)
-		})
+		newScope(ctx).run(c.core, func() { value, outcome = change(current, found) })
 		switch {
 		case errors.Is(outcome, KeepKey), errors.Is(outcome, DeleteKey) && !found:
 			return current, nil
@@ -92,7 +88,7 @@ func (c *Client) Update(
 		case outcome != nil:
 			return Entry{}, outcome
 		default:
-			put := Put(key, value, putOptions...)
+			put := Put(key, value, runs.expiry...)
 			put.row.ifAbsent, put.row.hasVersion, put.row.ifVersion = !found, found, current.Version
 			put.row.keepsTTL = found && !template.row.hasTTLOption() && !template.row.hasExpiry
 			stored = Entry{Key: key, Value: value}

@@ -104,22 +104,3 @@ func TestUpdateDeletesOnlyTheVersionThatItHasRead(t *testing.T) {
 		}
 	})
 }
-
-func TestARerunOfAnUpdateDecodesWithoutTheAbortedRunsData(t *testing.T) {
-	simulate(t, oneNode, func(w *network) {
-		db, n, roles := w.connect(), w.nodes[0], map[string]int{"default": 1}
-		result := start(func() error {
-			_, err := db.Update(w.Context(), "key", func(current Entry, _ bool) ([]byte, error) {
-				return current.Value, current.DecodeJSON(&roles)
-			}, TTL(NoExpiry))
-			return err
-		})
-		n.value(<-n.frames, []byte(`{"bob": 1}`))
-		n.fail(<-n.frames, &norikvpb.ErrorDetail{Code: norikvpb.ErrorCode_ERROR_CODE_VERSION_MISMATCH})
-		n.value(<-n.frames, []byte(`{"ann": 1}`))
-		n.done(<-n.frames)
-		if w.wantSuccess(<-result); len(roles) != 2 || roles["ann"] != 1 || roles["default"] != 1 {
-			w.Errorf("got %v", roles)
-		}
-	})
-}

@@ -51,7 +51,7 @@ type WatchBatch struct {
 	UnreachableGroups int
 	// Resume is the position within the initial state, in place of Cursor. Pass it as [WatchRequest.Cursor] to continue.
 	Resume string
-	// Whole means that transactions arrive whole. With several Raft groups, that needs feature level 15, and no Partial.
+	// Whole means that transactions arrive whole. With several Raft groups, Partial prevents that.
 	Whole bool
 }
 

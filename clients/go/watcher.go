@@ -92,10 +92,7 @@ func (w *watcher) run(ctx context.Context) error {
 		}
 		isUnauthenticated := failure.Code == ErrUnauthenticated
 		isTransient := (w.last != nil && w.mismatch.covers(failure)) || failure.isTransient()
-		if failure.Code == ErrCompacted && w.request.Cursor != "" && w.last != nil && w.last.Cursor == "" {
-			// A node of 0.7.0 refuses a Resume.
-			w.request.Cursor, w.last.Resume = "", ""
-		} else if !isTransient && (!isUnauthenticated || w.wasUnauthenticated) {
+		if !isTransient && (!isUnauthenticated || w.wasUnauthenticated) {
 			return failure
 		}
 		w.wasUnauthenticated = isUnauthenticated

@@ -11,24 +11,27 @@ import (
 
 // setJSON treats an update like a put, because the SDK has no JSON update.
 func setJSON(ctx context.Context, db *norikv.Client, r request) error {
-	key, record := string(r.Key), map[string]any{}
+	key := string(r.Key)
 	if r.To == "nan" {
 		r.To = []float64{1, math.NaN()}
 	}
 	if r.Via == "transact" {
-		return db.Transact(ctx, func(tx *norikv.Tx) error {
-			if err := tx.GetJSON(key, &record); err != nil {
-				return err
+		_, err := db.Transact(ctx, func(tx *norikv.Tx) (any, error) {
+			record, err := tx.GetJSON[map[string]any](key)
+			if err != nil {
+				return nil, err
 			}
 			record[r.Field] = r.To
-			return tx.PutJSON(key, record)
+			return nil, tx.PutJSON(key, record)
 		})
+		return err
 	}
-	if err := db.GetJSON(ctx, key, &record); err != nil {
+	record, err := db.GetJSON[map[string]any](ctx, key)
+	if err != nil {
 		return err
 	}
 	record[r.Field] = r.To
-	_, err := db.PutJSON(ctx, key, record)
+	_, err = db.PutJSON(ctx, key, record)
 	return err
 }
 
@@ -40,7 +43,7 @@ func listJSON(ctx context.Context, db *norikv.Client, r request) (response, erro
 	entries, err := list(ctx, db, string(r.Prefix))
 	values := make([]any, len(entries))
 	for i := 0; i < len(entries) && err == nil; i++ {
-		err = entries[i].DecodeJSON(&values[i])
+		values[i], err = entries[i].DecodeJSON[any]()
 	}
 	return response{"json": values}, err
 }

@@ -173,14 +173,13 @@ func (r request) forPut() ([]norikv.PutOption, error) {
 	return options, nil
 }
 
-// forDelete reports the options that the compiler would reject.
-func (r request) forDelete() ([]norikv.DeleteOption, error) {
-	given, err := r.forPut()
-	options := make([]norikv.DeleteOption, len(given))
+// optionsFor converts the options of a request to those of a call. It reports one that the compiler would reject.
+func optionsFor[To, From any](given []From, err error) ([]To, error) {
+	options := make([]To, len(given))
 	for i, option := range given {
 		var ok bool
-		if options[i], ok = option.(norikv.DeleteOption); !ok {
-			return nil, invalid("A delete takes only ifVersion")
+		if options[i], ok = any(option).(To); !ok {
+			return nil, invalid(fmt.Sprintf("The call does not take a %T", option))
 		}
 	}
 	return options, err
@@ -188,7 +187,7 @@ func (r request) forDelete() ([]norikv.DeleteOption, error) {
 
 func (r request) operation() (norikv.Operation, error) {
 	if r.Op == "delete" {
-		options, err := r.forDelete()
+		options, err := optionsFor[norikv.DeleteOption](r.forPut())
 		return norikv.Delete(string(r.Key), options...), err
 	}
 	options, err := r.forPut()
@@ -238,7 +237,16 @@ func (r request) increment(current norikv.Entry, found bool) ([]byte, error) {
 	return []byte(strconv.Itoa(count + 1)), err
 }
 
-func (r request) read() []norikv.ReadOption {
+// withRead makes a call with the request's read options.
+func (r request) withRead[O any](call func(options ...O) (response, error)) (response, error) {
+	options, err := optionsFor[O](r.forScan(), nil)
+	if err != nil {
+		return nil, err
+	}
+	return call(options...)
+}
+
+func (r request) level() []norikv.ReadOption {
 	switch r.Consistency {
 	case "linearizable":
 		return []norikv.ReadOption{norikv.Linearizable()}
@@ -251,7 +259,7 @@ func (r request) read() []norikv.ReadOption {
 }
 
 func (r request) forScan() []norikv.ReadOption {
-	options := r.read()
+	options := r.level()
 	if r.WithExpiry {
 		options = append(options, norikv.IncludeExpiry())
 	}
@@ -333,12 +341,15 @@ func perform(ctx context.Context, r request) (response, error) {
 		tokens.Store(r.Client, *r.Token)
 		return response{}, nil
 	case "get":
-		return got(db.Get(ctx, string(r.Key), r.read()...))
+		return r.withRead(func(options ...norikv.GetOption) (response, error) {
+			return got(db.Get(ctx, string(r.Key), options...))
+		})
 	case "getMany":
-		return r.gotMany(db.GetMany(ctx, stringsOf(r.Keys), r.forScan()...))
+		return r.withRead(func(options ...norikv.GetManyOption) (response, error) {
+			return r.gotMany(db.GetMany(ctx, stringsOf(r.Keys), options...))
+		})
 	case "getJson":
-		var value any
-		err := db.GetJSON(ctx, string(r.Key), &value)
+		value, err := db.GetJSON[any](ctx, string(r.Key))
 		return response{"json": value}, err
 	case "setJson":
 		return response{}, setJSON(ctx, db, r)
@@ -362,20 +373,19 @@ func perform(ctx context.Context, r request) (response, error) {
 		version, err := db.Put(ctx, string(r.Key), r.Value, options...)
 		return response{"version": version}, err
 	case "update":
-		options, err := r.forPut()
+		options, err := optionsFor[norikv.UpdateOption](r.forPut())
 		if err != nil {
 			return nil, err
 		}
 		if r.MaxAttempts != nil {
 			options = append(options, norikv.MaxAttempts(*r.MaxAttempts))
 		}
-		for _, level := range r.read() {
-			options = append(options, level)
-		}
-		stored, err := db.Update(ctx, string(r.Key), r.increment, options...)
-		return response{"value": stored.Value, "version": stored.Version}, err
+		return r.withRead(func(levels ...norikv.UpdateOption) (response, error) {
+			stored, err := db.Update(ctx, string(r.Key), r.increment, append(options, levels...)...)
+			return response{"value": stored.Value, "version": stored.Version}, err
+		})
 	case "delete":
-		options, err := r.forDelete()
+		options, err := optionsFor[norikv.DeleteOption](r.forPut())
 		if err != nil {
 			return nil, err
 		}

@@ -32,10 +32,7 @@ func (c check) build() (norikv.Check, error) {
 
 // forIncrement reports the numbers that the compiler would reject.
 func (r request) forIncrement() (by int64, options []norikv.IncrementOption, err error) {
-	given, err := r.forPut()
-	for _, option := range given {
-		options = append(options, option)
-	}
+	options, err = optionsFor[norikv.IncrementOption](r.forPut())
 	parse := func(number *json.Number) int64 {
 		value, failure := number.Int64()
 		if failure != nil {
@@ -70,7 +67,11 @@ func (r request) write() (norikv.Operation, error) {
 }
 
 func txn(ctx context.Context, db *norikv.Client, r request) (response, error) {
-	t := db.Txn(ctx, r.read()...).Get(stringsOf(r.Reads)...)
+	levels, err := optionsFor[norikv.LevelOption](r.level(), nil)
+	if err != nil {
+		return nil, err
+	}
+	t := db.Txn(ctx, levels...).Get(stringsOf(r.Reads)...)
 	for _, each := range r.Checks {
 		check, err := each.build()
 		if err != nil {

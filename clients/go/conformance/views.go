@@ -49,11 +49,15 @@ func (r request) nested(ctx context.Context, inner request) error {
 func snapshot(ctx context.Context, db *norikv.Client, r request) (response, error) {
 	open := db.Snapshot
 	if r.Prefix != nil {
-		open = func(ctx context.Context, options ...norikv.ReadOption) (*norikv.Snapshot, error) {
+		open = func(ctx context.Context, options ...norikv.LevelOption) (*norikv.Snapshot, error) {
 			return db.SnapshotPrefix(ctx, string(r.Prefix), options...)
 		}
 	}
-	s, err := open(ctx, r.read()...)
+	levels, err := optionsFor[norikv.LevelOption](r.level(), nil)
+	if err != nil {
+		return nil, err
+	}
+	s, err := open(ctx, levels...)
 	if err != nil {
 		return nil, err
 	}
@@ -65,9 +69,13 @@ func snapshot(ctx context.Context, db *norikv.Client, r request) (response, erro
 		case "getMany":
 			return step.gotMany(s.GetMany(ctx, stringsOf(step.Keys)))
 		case "scan":
-			return scanned(s.Scan(ctx, step.keyRange(), step.forScan()...))
+			return step.withRead(func(options ...norikv.ViewOption) (response, error) {
+				return scanned(s.Scan(ctx, step.keyRange(), options...))
+			})
 		case "page":
-			return paged(s.Page(ctx, step.keyRange(), step.Cursor, step.forScan()...))
+			return step.withRead(func(options ...norikv.ViewOption) (response, error) {
+				return paged(s.Page(ctx, step.keyRange(), step.Cursor, options...))
+			})
 		case "count":
 			return counted(s.Count(ctx, step.keyRange()))
 		case "close":
@@ -80,15 +88,16 @@ func snapshot(ctx context.Context, db *norikv.Client, r request) (response, erro
 
 func transact(ctx context.Context, db *norikv.Client, r request) (response, error) {
 	var written map[string]norikv.Version
-	options := []norikv.TransactOption{norikv.VersionsTo(&written)}
+	options, err := optionsFor[norikv.TransactOption](r.level(), nil)
+	if err != nil {
+		return response{"runs": 0}, err
+	}
+	options = append(options, norikv.VersionsTo(&written))
 	if r.MaxAttempts != nil {
 		options = append(options, norikv.MaxAttempts(*r.MaxAttempts))
 	}
-	for _, level := range r.read() {
-		options = append(options, level)
-	}
 	runs := 0
-	results, err := norikv.Transact(ctx, db, func(tx *norikv.Tx) ([]response, error) {
+	results, err := db.Transact(ctx, func(tx *norikv.Tx) ([]response, error) {
 		runs++
 		return runSteps(r, runs, func(step request) (response, error) {
 			switch step.Op {
@@ -100,9 +109,13 @@ func transact(ctx context.Context, db *norikv.Client, r request) (response, erro
 			case "getMany":
 				return step.gotMany(tx.GetMany(stringsOf(step.Keys)))
 			case "scan":
-				return scanned(tx.Scan(step.keyRange(), step.forScan()...))
+				return step.withRead(func(options ...norikv.ViewOption) (response, error) {
+					return scanned(tx.Scan(step.keyRange(), options...))
+				})
 			case "page":
-				return paged(tx.Page(step.keyRange(), step.Cursor, step.forScan()...))
+				return step.withRead(func(options ...norikv.ViewOption) (response, error) {
+					return paged(tx.Page(step.keyRange(), step.Cursor, options...))
+				})
 			case "count":
 				return counted(tx.Count(step.keyRange()))
 			}
@@ -125,7 +138,7 @@ func transact(ctx context.Context, db *norikv.Client, r request) (response, erro
 func (r request) buffer(tx *norikv.Tx) error {
 	switch key := string(r.Key); r.Op {
 	case "put":
-		options, err := r.forPut()
+		options, err := optionsFor[norikv.ExpiryOption](r.forPut())
 		return errors.Join(err, tx.Put(key, r.Value, options...))
 	case "delete":
 		return tx.Delete(key)
@@ -139,8 +152,8 @@ func (r request) buffer(tx *norikv.Tx) error {
 		built, err := check{r.Key, r.Version, r.Absent, r.Present}.build()
 		return errors.Join(err, tx.Check(built))
 	case "add":
-		var number int64
-		if err := tx.GetJSON(key, &number); err != nil && !errors.Is(err, norikv.ErrNotFound) {
+		number, err := tx.GetJSON[int64](key)
+		if err != nil && !errors.Is(err, norikv.ErrNotFound) {
 			return err
 		}
 		by, err := r.By.Int64()

@@ -160,12 +160,13 @@ func probeOtherKinds(p *probes, client *norikv.Client, job faultJob) {
 		return err
 	})
 	p.repeat("transact", once, func(ctx context.Context, _ int, _ string) error {
-		return client.Transact(ctx, func(tx *norikv.Tx) error {
+		_, err := client.Transact(ctx, func(tx *norikv.Tx) (any, error) {
 			if _, err := tx.GetMany(accounts); err != nil {
-				return err
+				return nil, err
 			}
-			return tx.Put(accounts[0], []byte{})
+			return nil, tx.Put(accounts[0], []byte{})
 		})
+		return err
 	})
 	// This is the request with which a lock renews itself.
 	p.repeat("renewal", job.Keys, func(ctx context.Context, _ int, key string) error {

@@ -95,14 +95,15 @@ func noriTransactWorkloads(client *norikv.Client, separate func() []*norikv.Clie
 	modifyThrough := func(clientOf func(caller int) *norikv.Client, writes int, keysOf func(caller int) []string) workload {
 		return transactions(callers, func(ctx context.Context, caller int, attempts *atomic.Int64) error {
 			read := keysOf(caller)
-			return clientOf(caller).Transact(ctx, func(tx *norikv.Tx) error {
+			_, err := clientOf(caller).Transact(ctx, func(tx *norikv.Tx) (any, error) {
 				attempts.Add(1)
 				found, err := tx.GetMany(read)
 				for at := 0; at < writes && err == nil; at++ {
 					err = tx.Put(read[at], credited(found[read[at]].Value, 2*at-1))
 				}
-				return err
+				return nil, err
 			})
+			return err
 		})
 	}
 	modify := func(writes int, keysOf func(caller int) []string) workload {
@@ -113,13 +114,14 @@ func noriTransactWorkloads(client *norikv.Client, separate func() []*norikv.Clie
 	besideRivals := func(rivalsRead int) workload {
 		update := func(first int, keyOf func(caller int) int, delay time.Duration) transaction {
 			return func(ctx context.Context, caller int, attempts *atomic.Int64) error {
-				return client.Transact(ctx, func(tx *norikv.Tx) error {
+				_, err := client.Transact(ctx, func(tx *norikv.Tx) (any, error) {
 					attempts.Add(1)
 					_, err := tx.Get(keyAt(first))
 					entry, otherErr := tx.Get(keyAt(keyOf(caller)))
 					time.Sleep(delay)
-					return errors.Join(err, otherErr, tx.Put(keyAt(keyOf(caller)), entry.Value))
+					return nil, errors.Join(err, otherErr, tx.Put(keyAt(keyOf(caller)), entry.Value))
 				})
+				return err
 			}
 		}
 		return func(duration time.Duration) any {
@@ -132,7 +134,7 @@ func noriTransactWorkloads(client *norikv.Client, separate func() []*norikv.Clie
 	}
 	record := transactions(callers, func(ctx context.Context, _ int, attempts *atomic.Int64) error {
 		key := keyAt(rand.IntN(keys))
-		return client.Transact(ctx, func(tx *norikv.Tx) error {
+		_, err := client.Transact(ctx, func(tx *norikv.Tx) (any, error) {
 			attempts.Add(1)
 			entry, err := tx.Get(key)
 			if err == nil {
@@ -141,8 +143,9 @@ func noriTransactWorkloads(client *norikv.Client, separate func() []*norikv.Clie
 			for index := 0; index < indexCount && err == nil; index++ {
 				err = tx.Put(indexKey(index, key), []byte(key))
 			}
-			return err
+			return nil, err
 		})
+		return err
 	})
 	return map[string]workload{
 		"transact-record":   record,
@@ -166,12 +169,11 @@ func countAndInsert(client *norikv.Client) transaction {
 	seats := norikv.Range{Prefix: freshPrefix()}
 	var seen sync.Map
 	return func(ctx context.Context, _ int, attempts *atomic.Int64) error {
-		var count int64
 		key := seats.Prefix + strconv.FormatUint(rand.Uint64(), 36)
-		err := client.Transact(ctx, func(tx *norikv.Tx) (err error) {
+		count, err := client.Transact(ctx, func(tx *norikv.Tx) (int64, error) {
 			attempts.Add(1)
-			count, err = tx.Count(seats)
-			return errors.Join(err, tx.PutJSON(key, count))
+			count, err := tx.Count(seats)
+			return count, errors.Join(err, tx.PutJSON(key, count))
 		})
 		if err != nil {
 			return err

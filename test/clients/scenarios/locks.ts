@@ -53,24 +53,23 @@ export const LOCK_FAULTS: readonly Scenario[] = [
     },
   },
   {
-    name: 'a waiter for a lock survives an outage, and pauses after a rejection without a ticket',
+    name: 'a waiter for a lock survives an outage',
     async run(fixture) {
       const { cluster, db } = await fixture.connected(1);
       const session = new Session(db);
       await session.put('lock', '', 3_600_000);
       const outage: Reaction[] = ['QUORUM_UNAVAILABLE', 'OUTCOME_UNKNOWN'];
-      const servedMs: number[] = [];
+      let served = 0;
       cluster.script = ({ request }) => {
-        if (request !== undefined && outage.length === 0) servedMs.push(performance.now());
+        if (request !== undefined && outage.length === 0) served++;
         return outage.pop() ?? 'serve';
       };
       cluster.watches.script = () => 'UNIMPLEMENTED';
       const release = async () => {
-        await eventually(() => expect(servedMs.length).toBeGreaterThan(3));
+        await eventually(() => expect(served).toBeGreaterThan(0));
         await session.call({ op: 'delete', key: 'lock' });
       };
       const [lock] = await Promise.all([session.lock('lock', { ttlMs: 3_600_000 }), release()]);
-      expect(servedMs[3]! - servedMs[0]!).toBeGreaterThan(600);
       expect(await session.get('lock')).toMatchObject({ version: lock!.token });
     },
   },

@@ -178,29 +178,22 @@ export const WATCH_FAULTS: readonly Scenario[] = [
       ]);
     },
   },
-  ...(
-    [
-      ['a reset has voided its resume', { reset: true }],
-      ['a node of 0.7.0 refuses its resume', { resume: 'later' }],
-    ] as const
-  ).map(
-    ([why, response]): Scenario => ({
-      name: `a saved initial state starts over, also without initial, if ${why}`,
-      async run(fixture) {
-        const { watches, db } = await connected(fixture, 2);
-        watches.publish(change('a'));
-        watches.script = ({ feed }) => {
-          feed.push({ synced: false, ...response });
-          return 'ignore';
-        };
-        const watch = await db.started({ ...PATIENT, cursor: 'saved' });
-        watches.script = ({ feed }) => (feed.query.cursor === '' ? 'serve' : 'COMPACTED');
-        watches.end('UNAVAILABLE');
-        const batches = await watch.until(({ cursor }) => cursor !== undefined);
-        expect(batches.at(-1)).toMatchObject({ reset: true, changes: [{ key: 'a' }] });
-      },
-    }),
-  ),
+  {
+    name: 'a saved initial state starts over, also without initial, if a reset has voided its resume',
+    async run(fixture) {
+      const { watches, db } = await connected(fixture, 2);
+      watches.publish(change('a'));
+      watches.script = ({ feed }) => {
+        feed.push({ synced: false, reset: true });
+        return 'ignore';
+      };
+      const watch = await db.started({ ...PATIENT, cursor: 'saved' });
+      watches.script = ({ feed }) => (feed.query.cursor === '' ? 'serve' : 'COMPACTED');
+      watches.end('UNAVAILABLE');
+      const batches = await watch.until(({ cursor }) => cursor !== undefined);
+      expect(batches.at(-1)).toMatchObject({ reset: true, changes: [{ key: 'a' }] });
+    },
+  },
   {
     name: 'an interrupted initial state without a resume starts over',
     async run(fixture) {

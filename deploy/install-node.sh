@@ -84,7 +84,7 @@ note_unknown() { [ ! -s "$2" ] || is_in_history "$1" "$2" || echo "$1"; }
 # Lists the files of which the machine has, or has had, a version that the folder's directory has never had.
 newer_files() {
   [ ! -e $last/history ] || grep -v '^#' $last/history | grep -vxFf history | cut -d ' ' -f 1
-  # Release 0.4.0 installed no history, and secrets can be replaced by hand.
+  # A machine may have no history yet, and secrets can be replaced by hand.
   each_secret note_unknown
   for key in data.key backup.key; do
     if [ ! -e $key ] || [ ! -s $conf/$key ] || is_in_history $key $conf/$key; then continue; fi
@@ -233,15 +233,7 @@ note_destination() {
 }
 
 id norikv > /dev/null 2>&1 || useradd --system --user-group --no-create-home --shell /usr/sbin/nologin norikv
-# The script of release 0.4.0 knows no history, but refuses a machine whose record differs from its node's ID.
-record=$(cat $last/node-id 2> /dev/null || echo "$id")
-for file in certs/ca.crt certs/gossip.key certs/root-token.sha256 data.key backup.key; do
-  if [ -e $file ] && [ -s $conf/$file ] && ! cmp -s $file $conf/$file; then
-    record="$id with rotated secrets (use the current directory and release)"
-  fi
-done
-echo "$record" > "$scratch/node-id"
-put "$scratch/node-id" $last/node-id 600
+put node-id $last/node-id 600
 # First, so that an older copy cannot follow an interrupted run either.
 put history $last/history 600
 note_destination "$initialized"

@@ -14,3 +14,9 @@ lint:
 breaking:
   use:
     - FILE
+  # Only nodes call this service, and 0.8.0 never calls its method `EnableWatch`. Remove this after the next release.
+  ignore_only:
+    RPC_NO_DELETE:
+      - proto/peer/v1/relay.proto
+    MESSAGE_NO_DELETE:
+      - proto/peer/v1/relay.proto

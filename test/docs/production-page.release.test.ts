@@ -158,8 +158,6 @@ test.skipIf(lacksRelease)('install.sh refuses what would harm a machine', { time
     ${quick}; cmp /srv/checkout/deploy/norikv.service /srv/db1${unit}`);
   await refuses(':', stored, /older copy.* norikv\.yaml/);
   await refuses(onDb1('rm /etc/norikv/.installed/history'), stored, /older copy.*root-token/);
-  const oldScript = `${released('install-node.sh')} > ../stored/nodes/db1/former`;
-  await refuses(oldScript, onDb1('PATH=$PATH:/usr/local/bin sh /srv/ops/stored/nodes/db1/former'), 'rotated secrets');
   await run(install('stored', '--no-program --allow-older'));
 });
 

@@ -49,10 +49,6 @@ export interface ReplicaProgress {
   readonly lastTerm: number;
   /** Of the leader's snapshot that its machine is restoring; 0: none. */
   readonly restoringIndex: number;
-  /** Always 0, like the next two. Members of 0.7.0 require these fields. */
-  readonly snapshotIndex: number;
-  readonly snapshotVersion: number;
-  readonly snapshotChecksum: number;
 }
 
 export const NO_PROGRESS: ReplicaProgress = {
@@ -63,9 +59,6 @@ export const NO_PROGRESS: ReplicaProgress = {
   lastIndex: 0,
   lastTerm: 0,
   restoringIndex: 0,
-  snapshotIndex: 0,
-  snapshotVersion: 0,
-  snapshotChecksum: 0,
 };
 
 export type StateChecksum = readonly [index: number, commands: number, snapshotVersion: number, checksum: number];
@@ -96,11 +89,6 @@ export interface InitialState {
   readonly checksum: number;
   /** The number of values, or of bytes, that are not empty or zero. */
   readonly size: number;
-  /** Only 0.7.0 reads this and the next three. */
-  readonly mayBeBlank: boolean;
-  readonly shape: number;
-  readonly samples: readonly number[];
-  readonly seedItems: number;
   /** The member's option `bootstrapFrom`; empty if it has none. */
   readonly source: string;
 }
@@ -142,6 +130,9 @@ export interface Announcement {
 export type NodeMessage = Batch | Recovery | Announcement | Outcomes | TransferRequest;
 
 const KIND = { batch: 1, recovery: 2, announcement: 3, outcomes: 4, transfer: 5 } as const;
+/** No member reads these, but the decoder of 0.8.0 requires them. The release after the next can stop sending them. */
+const UNUSED_PROGRESS = { snapshotIndex: 0, snapshotVersion: 0, snapshotChecksum: 0 };
+const UNUSED_INITIAL = { shape: 0, samples: [], seedItems: 0 };
 const encoder = new Encoder();
 // The decoder allocates an array before it reads the elements.
 const decoder = new Decoder({ maxArrayLength: 4096 });
@@ -162,9 +153,9 @@ export function encodeMessage(m: NodeMessage): Uint8Array {
     m.peers,
     m.clusterId,
     m.table,
-    m.progress,
+    { ...m.progress, ...UNUSED_PROGRESS },
     m.machine,
-    m.initial,
+    m.initial && { ...m.initial, ...UNUSED_INITIAL },
   ]);
 }
 
@@ -258,13 +249,8 @@ function isMachineReport({
   );
 }
 
-function isInitialState({ origin, checksum, size, shape, samples, seedItems, source }: InitialState): boolean {
-  return (
-    isId(origin) &&
-    [checksum, size, shape, seedItems].every(isCount) &&
-    isList(samples, isCount) &&
-    (source === '' || isId(source))
-  );
+function isInitialState({ origin, checksum, size, source }: InitialState): boolean {
+  return isId(origin) && isCount(checksum) && isCount(size) && (source === '' || isId(source));
 }
 
 function isTable({ version, nextReplicaId, members, removed }: MemberTable): boolean {

@@ -300,7 +300,6 @@ export class NodeDriver implements ProposerHost {
     const { appliedIndex, commitIndex, history } = group;
     const commitTerm = history.termAt(commitIndex);
     return {
-      ...NO_PROGRESS,
       hasLeader: group.leader !== 0,
       appliedIndex,
       commitIndex: commitTerm === undefined ? 0 : commitIndex,

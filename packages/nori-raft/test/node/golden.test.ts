@@ -89,7 +89,7 @@ async function writeDeploys() {
 test('the files and messages of deploys keep their meaning', async () => {
   if (process.env.NORI_UPDATE_GOLDEN === '1' && !existsSync(DEPLOYS)) await writeDeploys();
   for (const [i, message] of LATER_MESSAGES.entries()) {
-    expect(decodeMessage(new Uint8Array(readFileSync(`${DEPLOYS}/message-${i}`)))).toEqual(message);
+    expect(decodeMessage(new Uint8Array(readFileSync(`${DEPLOYS}/message-${i}`)))).toMatchObject(message);
   }
   const [n1] = new Cluster(1, { ...streamsValues(), electionTimeoutMs: 100 }).hosts;
   for (const [file, list] of [

@@ -1,4 +1,4 @@
-// One of each message that release 0.6.0 lacks. The golden set `deploys` has their bytes, so only append.
+// One of each later message. The golden set `deploys` has their bytes, so only append.
 import { NO_MEMBERS } from '../../src/node/members.js';
 import { NO_PROGRESS } from '../../src/node/messages.js';
 
@@ -23,10 +23,6 @@ export const LATER_MESSAGES = [
       origin: 'values',
       checksum: 1,
       size: 2,
-      mayBeBlank: false,
-      shape: 3,
-      samples: [4, 5],
-      seedItems: 1,
       source: 'n1',
     },
   },

@@ -11,7 +11,7 @@ import { lacking } from '../../../../test/support/prerequisites.js';
 import { RaftNode } from '../../src/node.js';
 import { Cluster, withOwnDisk } from './cluster.js';
 
-const OLDER = '5df5dea6';
+const OLDER = '41c0147a';
 const COMPATIBLE = RELEASES.slice(RELEASES.findIndex(({ commit }) => commit === OLDER) + 1);
 const PACKAGES = ['nori-raft', 'nori-wal', 'nori-io', 'nori-observe'];
 const ROOT = fileURLToPath(new URL('../../../../', import.meta.url));
@@ -110,17 +110,12 @@ describe.skipIf(lacking(hasReleased(OLDER), 'fetch the full git history')).each(
 
     if (release !== COMPATIBLE[0]) return;
 
-    test('of 0.6.0 are ignored with a warning, and upgrade by a full stop', async () => {
+    test('of the release before upgrade by a full stop', async () => {
       const [cluster, n1, n2, n3] = await formed([Older, Older, Older]);
       await n1.propose('a');
-      await n3.close();
-      await Object.assign(n3, { build: RaftNode }).start();
-      await cluster.until(() => /n1 runs nori-raft 0.6.0.*upgrade them together/.test(n3.warnings));
-      await n1.propose('b');
-      await cluster.advance(5000);
-      expect(n3.list).not.toContain('b');
-      for (const host of [n1, n2]) await host.close();
-      for (const host of [n1, n2]) await Object.assign(host, { build: RaftNode }).start();
+      for (const host of cluster.hosts) await host.close();
+      for (const host of cluster.hosts) await Object.assign(host, { build: RaftNode }).start();
+      await n2.propose('b');
       expect(await n3.read()).toEqual(['a', 'b']);
     });
   },

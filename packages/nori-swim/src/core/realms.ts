@@ -44,9 +44,9 @@ interface RealmContext {
  *
  * - A member of another realm is never added to the table, so it is never probed or gossiped about.
  * - Datagrams are tagged with the sender's realm. Those of another realm are dropped.
- * - Untagged datagrams come from members without a realm, or from releases that cannot tag. Their accusations count
+ * - Untagged datagrams come from members without a realm, or without an admission policy. Their accusations count
  *   only if they come from such a member's address, and an ack only if it names the known run.
- * - A join reads the seed's state first, because a seed that cannot tag merges whatever it is sent.
+ * - A join reads the seed's state first, because a seed without a policy merges whatever it is sent.
  */
 export class Realms {
   readonly #c: RealmContext;

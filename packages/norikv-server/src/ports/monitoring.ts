@@ -151,8 +151,8 @@ export interface ReplicationReport extends ReplicationSummary {
   readonly pendingGroups: readonly number[];
   /** The groups whose replica on the member is damaged, halted or diverged. */
   readonly damagedGroups: readonly number[];
-  /** Best first. Absent in release 0.7.0. */
-  readonly leaderZones?: readonly string[];
+  /** Best first. */
+  readonly leaderZones: readonly string[];
   /** Absent if it is not known. */
   readonly diskFreeBytes?: number;
 }

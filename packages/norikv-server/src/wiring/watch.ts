@@ -39,8 +39,6 @@ export const serveWatches = (node: JoinedNode): Served<{ service: WatchService; 
     operations: forwarder,
     refusal: () => cluster.refusal,
     quorum: node.quorum,
-    featureLevel: () => cluster.meta.state.level,
-    holdsLevel: (node.config.holdFeatureLevel ?? 0) > 0,
     confirmUsers: () => meta?.confirmUsers() ?? false,
     hasOutdatedUsers: () => meta?.hasOutdatedUsers ?? false,
     clock,

@@ -212,16 +212,6 @@ test('finishing a transaction without some of its keys ends the plan, but not wi
   expect(await run('undo --yes --from b --go-back', 1)).toContain('No undo is unfinished');
 });
 
-test('no deleted key is restored while a node may be of 0.7.0 (rule 26)', async () => {
-  const { cwd, env, run } = await start();
-  env.NORIKV_ENDPOINTS = await startOn(join(cwd, 'held'), { 'hold-feature-level': '14' });
-  for (const line of ['put t:0 old', 'put t:1 old', 'backup b', 'delete t:0', 'put t:1 bad', 'backup b'])
-    await run(line);
-  const undo = 'undo --yes --from b --since b1 --until b2 --prefix';
-  expect(await run(`${undo} t:`, 1)).toMatch(/feature level 15.*Nothing was changed/);
-  expect(await run(`${undo} t:1`)).toContain('OK 1 restored');
-});
-
 test('below feature level 16, neither undo nor import begins to restore an expiry', async () => {
   const { cwd, env, run } = await start();
   env.NORIKV_ENDPOINTS = await startOn(join(cwd, 'held'), { 'hold-feature-level': '15' });

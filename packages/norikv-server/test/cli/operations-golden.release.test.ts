@@ -81,7 +81,7 @@ const KINDS = {
     async check({ cluster, start, run, read }) {
       await start([1, 2]);
       await until(async () => (await cluster.fetch(1, '/readyz')).ok, WAIT);
-      expect(await run(`status --endpoints ${cluster.rpc(1)}`)).toMatch(/feature level +14 /);
+      expect(await run(`status --endpoints ${cluster.rpc(1)}`)).toMatch(/feature level +15 /);
       expect(withoutMore(await run('export'))).toBe(read('export'));
     },
   },
@@ -114,6 +114,7 @@ const KINDS = {
       expect(filesOf(join(dir, 'n1')).some((name) => read(`n1/${name}`).includes('"usersChange"'))).toBe(true);
       // Three suffice only if all five vote.
       await start([3, 4, 5]);
+      await until(async () => (await cluster.fetch(3, '/readyz')).ok, WAIT);
       expect(withoutMore(await run('export'))).toBe(read('export'));
       expect(
         withoutMore(await run('export --from backups'))

@@ -164,12 +164,12 @@ export const testFullStop = ({ commit, version, level }: Release): void =>
     const isHeld = level === BASE_LEVEL;
     if (isHeld) {
       await deployTo(one, version);
-      one.env = { NORIKV_HOLD_FEATURE_LEVEL: '13' };
+      one.env = { NORIKV_HOLD_FEATURE_LEVEL: '14' };
       await one.rollBack(2);
       one.env = {};
-      await expect.poll(() => one.metric(1, HOLD), WAIT).toBe(13);
+      await expect.poll(() => one.metric(1, HOLD), WAIT).toBe(14);
     }
-    const fault = isHeld ? 'has hold-feature-level 13' : 'runs NoriKV 0.[0-6].0';
+    const fault = isHeld ? 'has hold-feature-level 14' : 'runs NoriKV 0.[0-7].0';
     const cause = new RegExp(`Node n[123] ${fault}.* one at a time, or stop all nodes`);
     await expect(deployTo(one, version)).rejects.toThrow(cause);
     const verdict = await norikv(['status', '--safe-to-stop', 'n1'], { env: one.commandEnv });

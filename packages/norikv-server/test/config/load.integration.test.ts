@@ -60,7 +60,7 @@ const samples = (setting: Setting): [string, string, string] => {
       return ['9000-9002', '9000-9005', '10000-65535'];
     case 'integer':
       if (setting.key === 'workers') return ['2', '3', '4'];
-      if (setting.key === 'hold-feature-level') return ['14', '14', '14'];
+      if (setting.key === 'hold-feature-level') return ['15', '15', '15'];
       if (setting.key === 'expect') return ['1', '1', '1'];
       if (setting.kind.max < 13) return ['1', '2', '3'];
       return setting.kind.min > 11 ? ['111', '112', '113'] : ['11', '12', '13'];

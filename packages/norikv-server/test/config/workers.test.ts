@@ -100,7 +100,7 @@ test.each(['9000-9011', '"9000 - 9011"', '9000–9011', '９０００-９０１�
 
 test('by default up to three members have one Raft group', async () => {
   const groupsOf = async (flags) => (await load(flags)).config.replicationGroups;
-  for (const small of [{}, hosts(3), { workers: 3, 'memory-budget': '4GiB' }, { 'hold-feature-level': 14 }]) {
+  for (const small of [{}, hosts(3), { workers: 3, 'memory-budget': '4GiB' }, { 'hold-feature-level': 15 }]) {
     expect(await groupsOf(small)).toBe(1);
   }
   for (const other of [hosts(4), { workers: 2, ...hosts(2) }, { workers: 'auto' }]) {
@@ -168,5 +168,5 @@ describe('behind NAT', () => {
 });
 
 test('a hold below the base level is refused, and not raised to it', async () => {
-  await expect(load({ 'hold-feature-level': 13 })).rejects.toThrow(/needs feature level 14, .* Remove the setting/);
+  await expect(load({ 'hold-feature-level': 14 })).rejects.toThrow(/needs feature level 15, .* Remove the setting/);
 });

@@ -264,12 +264,6 @@ export class AppliedLog {
     const { entries, model } = this.#group(group);
     const { index, staged, reported } = entry;
     const known = entries.get(index)?.staged;
-    // Release 0.7.0 stores no tombstone for the delete of an absent key.
-    const isOptional = ({ kind, key }: TextChange): boolean =>
-      kind === 'delete' &&
-      (entry.deleted.has(key) || entry.resolves.length > 0) &&
-      !entries.get(index)!.changes.some((change) => change.kind === 'delete' && change.key === key);
-    const required = (writes: readonly TextChange[]): TextChange[] => writes.filter((each) => !isOptional(each));
     try {
       if (known === undefined) {
         if (this.#hasEnded) throw new Error(`A replica applies entry ${index} of the group that has been split`);
@@ -282,7 +276,7 @@ export class AppliedLog {
           if (part !== undefined) part.resolveIndex = index;
         }
         this.#observer.onEntry(entry, changes, model);
-      } else if (!isDeepStrictEqual(required(known), required(staged))) {
+      } else if (!isDeepStrictEqual(known, staged)) {
         const both = `${JSON.stringify(known)} and ${JSON.stringify(staged)}`;
         throw new Error(`Replicas apply entry ${index} of group ${group} as ${both}`);
       }

@@ -4,7 +4,8 @@ import { BASE_LEVEL, FEATURE_LEVEL } from '../../src/domain/cluster/features.js'
 import { hostOf } from './replicas.js';
 import type { Simulation } from './simulation.js';
 
-const LOW_HOLDS = [3, 6, 11, 13];
+/** The only hold below the base level that the base release accepts. */
+const LOW_HOLD = BASE_LEVEL - 1;
 const REFUSAL_MS = 8000;
 const RISE_MS = 60_000;
 
@@ -22,7 +23,7 @@ export class Upgrades {
   constructor(sim: Simulation, rng: Rng) {
     this.#sim = sim;
     this.#rng = rng;
-    const hold = sim.profile.upgrades === 'fullStop' ? rng.pick(LOW_HOLDS) : 0;
+    const hold = sim.profile.upgrades === 'fullStop' ? LOW_HOLD : 0;
     for (const host of sim.shared.founders) sim.shared.installed.set(host, { isReleased: true, hold });
   }
 
@@ -46,7 +47,7 @@ export class Upgrades {
     const [first, ...others] = this.#rng.shuffle(sim.shared.founders);
     const { hold } = sim.shared.installed.get(first);
     await sim.pause(this.#rng.range(500, 1500));
-    await sim.eventually(RISE_MS, () => (this.#level() < 3 ? 'The holds are not registered' : undefined));
+    await sim.eventually(RISE_MS, () => (this.#level() < hold ? 'The holds are not registered' : undefined));
     this.#install(first, false, 0);
     const [node] = this.#nodesOn(first);
     node.mayBeRefused = true;

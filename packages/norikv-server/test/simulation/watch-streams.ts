@@ -10,7 +10,7 @@ export interface WatchRequest {
   readonly keys: readonly string[];
   readonly prefixes: readonly string[];
   readonly initial: boolean;
-  /** Only a plain watch uses it. Its cursors then have the format of 0.7.0. */
+  /** Only a plain watch uses it. Its cursors then have no starts. */
   readonly partial: boolean;
   readonly cursor: string | undefined;
   readonly progressIntervalMs: number;

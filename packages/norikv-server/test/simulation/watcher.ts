@@ -169,8 +169,7 @@ export class Watcher {
     open.isSynced = batch.synced;
     this.#sim.count('change checked', batch.changes.length);
     if (batch.reset || batch.cursor !== undefined) open.resume = undefined;
-    // Only a node of 0.7.0 could not continue.
-    if (batch.resume !== undefined && this.#sim.profile.upgrades === undefined) {
+    if (batch.resume !== undefined) {
       open.resume = batch.resume;
       if (batch.madeAtMs !== undefined && this.#rng.chance(0.3)) this.#continueLoad(open);
     }

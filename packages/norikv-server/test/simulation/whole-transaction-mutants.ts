@@ -29,13 +29,13 @@ export const WHOLE_TRANSACTION_MUTANTS: readonly DirectedMutant[] = [
   ),
   directed(
     'merge-ignores-start-of-part',
-    watches('after a cursor of 0.7.0'),
+    watches('after a cursor without starts'),
     'A part that arrived before the cursor is repeated at its decision.',
     patch(MERGE, '(isPreparedLater && isDecidedLater)', 'isDecidedLater'),
   ),
   directed(
     'merge-ignores-start-of-home',
-    watches('after a cursor of 0.7.0'),
+    watches('after a cursor without starts'),
     'A part whose decision is before the cursor is lost.',
     patch(MERGE, '(isPreparedLater && isDecidedLater)', 'isPreparedLater'),
   ),
@@ -92,12 +92,6 @@ export const WHOLE_TRANSACTION_MUTANTS: readonly DirectedMutant[] = [
     formats('without copies is void'),
     'A decision without copies follows the activation.',
     patch('core/state-machine/group-state-machine', '=== undefined && this.logsCopies', '=== undefined && false'),
-  ),
-  directed(
-    'copies-below-their-level',
-    watches('a held cluster'),
-    'A held cluster writes a format that the previous release cannot read.',
-    patch('core/txn/coordinator', 'featureLevel() >= WHOLE_TXNS_LEVEL', 'true'),
   ),
   directed(
     'partial-accepts-starts',

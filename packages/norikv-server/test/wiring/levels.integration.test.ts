@@ -117,9 +117,10 @@ describe.skipIf(lacking(hasReleased(BASE.commit), 'fetch the full git history (g
   () => {
     let released: StartOptions;
     let held: StartOptions;
+    const LOW = BASE_LEVEL - 1;
     beforeAll(async () => {
       released = { build: await importReleasedNode() };
-      held = { ...released, config: { holdFeatureLevel: 3 } };
+      held = { ...released, config: { holdFeatureLevel: LOW } };
     }, 120_000);
     const refusalOf = async (id: string) => {
       await cluster.until(() => node(id).failure !== undefined);
@@ -127,10 +128,9 @@ describe.skipIf(lacking(hasReleased(BASE.commit), 'fetch the full git history (g
       return node(id).failure!.message;
     };
 
-    test('the first upgraded node raises level 3 to the base, and can be rolled back (rule 30)', async () => {
+    test('the first upgraded node leaves the level at the base, and can be rolled back (rule 30)', async () => {
       await bootstrap(released, released, released);
       await cluster.put('n1', KEYS);
-      expect(statusOf('n1').current).toBe(3);
       await restart('n3');
       expect(IDS.map((id) => statusOf(id).current)).toEqual([BASE_LEVEL, BASE_LEVEL, BASE_LEVEL]);
       await restart('n3', released);
@@ -145,12 +145,12 @@ describe.skipIf(lacking(hasReleased(BASE.commit), 'fetch the full git history (g
       await cluster.put('n1', KEYS);
       startAgain('n1');
       change();
-      expect(await refusalOf('n1')).toMatch(/^Node n2 has hold-feature-level 3\. .* one at a time, or stop all nodes/);
+      expect(await refusalOf('n1')).toMatch(/^Node n2 has hold-feature-level 14\. .* one at a time, or stop all nodes/);
       await restart('n1', released);
-      expect([statusOf('n1').current, await cluster.keys('n1')]).toEqual([3, KEYS]);
+      expect([statusOf('n1').current, await cluster.keys('n1')]).toEqual([LOW, KEYS]);
     });
 
-    test('a cursor from before the first expiry event resumes', async () => {
+    test('a cursor of the base release resumes', async () => {
       await bootstrap(released, released, released);
       const { cursor } = (await syncedWatcher(cluster, 'n1', { keys: ['a'] })).batches[0]!;
       await cluster.put('n1', ['a']);
@@ -161,7 +161,7 @@ describe.skipIf(lacking(hasReleased(BASE.commit), 'fetch the full git history (g
     test('a blank node does not join beside a held member (rule 30)', async () => {
       await bootstrap(released, held, released);
       cluster.start('n4');
-      expect(await refusalOf('n4')).toContain('Node n2 has hold-feature-level 3');
+      expect(await refusalOf('n4')).toContain('Node n2 has hold-feature-level 14');
       expect([...stateOf('n1').nodes.keys()]).toEqual(IDS);
     });
 
@@ -212,11 +212,11 @@ describe.skipIf(lacking(hasReleased(BASE.commit), 'fetch the full git history (g
       onTestFinished(() => releaseOf.mockRestore());
       releaseOf.mockImplementation((id) => (id === 'n1' ? 'current' : 'none'));
       await cluster.clock.advanceAsync(20_000);
-      expect(IDS.map((id) => stateOf(id).level)).toEqual([3, 3, 3]);
+      expect(IDS.map((id) => stateOf(id).level)).toEqual([LOW, LOW, LOW]);
     });
 
     test('fenced nodes cannot raise the level, and log the entries that reads wait for (rule 30)', async () => {
-      await bootstrap(released, released, released);
+      await bootstrap(held, held, held);
       await cluster.put('n1', KEYS);
       for (const id of IDS) await cluster.settle(node(id).backup!.node(id).setFence({ lost: [] }));
       for (const id of IDS) node(id).kill();
@@ -225,17 +225,17 @@ describe.skipIf(lacking(hasReleased(BASE.commit), 'fetch the full git history (g
       await cluster.clock.advanceAsync(5000);
       const { store } = IDS.map((id) => node(id).parts!.opened!).find((each) => each.store.leads(2))!;
       const barrier = new Promise((resolve) => store.writes.barrier(2, Number.POSITIVE_INFINITY, resolve));
-      expect([await cluster.settle(barrier), stateOf('n1').level]).toEqual([undefined, 3]);
+      expect([await cluster.settle(barrier), stateOf('n1').level]).toEqual([undefined, LOW]);
     });
 
     test('a lone survivor below the base level starts, and serves stale reads and a recovery (rule 30)', async () => {
-      await bootstrap(released, released, released);
+      await bootstrap(held, held, held);
       await cluster.put('n1', KEYS);
       await cluster.settle(node('n1').service!.flush());
       for (const id of IDS) node(id).kill();
       startAgain('n1');
       await cluster.until(() => node('n1').running !== undefined);
-      expect(await cluster.settle(node('n1').backup!.layout())).toMatchObject({ featureLevel: 3 });
+      expect(await cluster.settle(node('n1').backup!.layout())).toMatchObject({ featureLevel: LOW });
       expect(await cluster.keys('n1', 'stale_ok')).toEqual(KEYS);
     });
   },

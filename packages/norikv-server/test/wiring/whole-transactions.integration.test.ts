@@ -1,11 +1,13 @@
 // Watches of transactions over several groups (docs/rules.md, 32). Real nodes in virtual time, each leading one group.
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
+import { lacking } from '../../../../test/support/prerequisites.js';
 import { sleep } from '../../src/core/time/waiting.js';
 import { Resolver } from '../../src/core/txn/resolver.js';
 import { ChangeServer } from '../../src/core/watch/change-server.js';
 import { decodeCursor, encodeCursor } from '../../src/core/watch/cursor.js';
 import { ResponseBudget } from '../../src/core/watch/response-budget.js';
 import { BASE_LEVEL } from '../../src/domain/cluster/features.js';
+import { BASE, hasReleased, importReleasedNode } from '../cluster/released-build.js';
 import { check, incrementOf, txnOf } from '../core/txns.js';
 import { around } from './split-steps.js';
 import { isReady, VirtualCluster } from './virtual-cluster.js';
@@ -160,7 +162,7 @@ describe('at the current feature level', () => {
     ['its decision', 1],
     ['its resolve', 0],
   ])(
-    'after a cursor of 0.7.0 that has passed only %s, the rest of a transaction arrives once (rule 32)',
+    'after a cursor without starts that has passed only %s, the rest of a transaction arrives once (rule 32)',
     async (_, passed) => {
       const [a, , h] = freshKeys();
       const keys = [a, h];
@@ -206,32 +208,37 @@ describe('at the current feature level', () => {
   }, 30_000);
 });
 
-test('a held cluster logs no copies, and its watches become whole when the level rises (rule 32)', async () => {
-  await start({ n3: { config: { holdFeatureLevel: BASE_LEVEL } } });
-  onTestFinished(() => cluster.close());
-  const [a, , h] = freshKeys();
-  const held = await syncedWatcher(cluster, 'n1', { keys: [a, h] });
-  await putAll([a, h], '1');
-  await settle();
-  expect([held.last.whole, held.changes.length]).toEqual([undefined, 2]);
-  expect(machines().some((machine) => machine?.logsCopies)).toBe(false);
-  const { cursor } = held.last;
-  for (let i = 0; i < 24; i++) await putAll([a, h], `${i % 10}`.repeat(100_000));
-  await settle();
-  cluster.start('n3', { disk: cluster.nodes.n3.kill() });
-  await cluster.until(() => isReady(cluster.nodes.n3) && held.error !== undefined);
-  expect(held.error.code).toBe('UNAVAILABLE');
-  const whole = await syncedWatcher(cluster, 'n1', { keys: [a, h], cursor: held.last.cursor });
-  await putAll([a, h], '2');
-  await settle();
-  expect([whole.last.whole, statesOf(whole, [a, h])]).toEqual([true, ['22']]);
+test.skipIf(lacking(hasReleased(BASE.commit), 'fetch the full git history'))(
+  'a stored log without copies is not delivered as whole (rule 32)',
+  async () => {
+    const below = { build: await importReleasedNode(), config: { holdFeatureLevel: BASE_LEVEL - 1 } };
+    await start({ n1: below, n2: below, n3: below });
+    onTestFinished(() => cluster.close());
+    const [a, , h] = freshKeys();
+    const held = await syncedWatcher(cluster, 'n1', { keys: [a, h] });
+    await putAll([a, h], '1');
+    await settle();
+    expect([held.last.whole, held.changes.length]).toEqual([undefined, 2]);
+    expect(machines().some((machine) => machine?.logsCopies)).toBe(false);
+    const { cursor } = held.last;
+    for (let i = 0; i < 24; i++) await putAll([a, h], `${i % 10}`.repeat(100_000));
+    await settle();
+    const disks = Object.entries(cluster.nodes).map(([id, node]) => [id, node.kill()]);
+    for (const [id, disk] of disks) cluster.start(id, { disk });
+    await cluster.until(() => Object.values(cluster.nodes).every(isReady));
+    const whole = await syncedWatcher(cluster, 'n1', { keys: [a, h], cursor: held.last.cursor });
+    await putAll([a, h], '2');
+    await settle();
+    expect([whole.last.whole, statesOf(whole, [a, h])]).toEqual([true, ['22']]);
 
-  // The backlog from before the level has no copies, also for a watch that resumes within it.
-  const late = await syncedWatcher(cluster, 'n1', { keys: [a, h], cursor });
-  const first = late.batches.find(({ changes }) => changes.length > 0);
-  const later = await syncedWatcher(cluster, 'n2', { keys: [a, h], cursor: first.cursor });
-  for (const { batches, last } of [late, later]) {
-    const backlog = batches.filter(({ changes }) => changes.length > 0).slice(0, -1);
-    expect([new Set(backlog.map(({ whole }) => whole)), last.whole]).toEqual([new Set([undefined]), true]);
-  }
-}, 30_000);
+    // The backlog from before the level has no copies, also for a watch that resumes within it.
+    const late = await syncedWatcher(cluster, 'n1', { keys: [a, h], cursor });
+    const first = late.batches.find(({ changes }) => changes.length > 0);
+    const later = await syncedWatcher(cluster, 'n2', { keys: [a, h], cursor: first.cursor });
+    for (const { batches, last } of [late, later]) {
+      const backlog = batches.filter(({ changes }) => changes.length > 0).slice(0, -1);
+      expect([new Set(backlog.map(({ whole }) => whole)), last.whole]).toEqual([new Set([undefined]), true]);
+    }
+  },
+  120_000,
+);

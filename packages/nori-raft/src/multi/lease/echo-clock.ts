@@ -1,7 +1,7 @@
 import type { LeaseClock } from './lease-clock.js';
 import { type LatestLeaseEnd, PROMISE_PARTS } from './lease-end.js';
 
-/** Timestamps from here on state a promise. Those of older releases are lower. */
+/** Timestamps from here on state a promise. A lower one asks for the whole election timeout. */
 export const STAMP_MIN = 2 ** 52;
 /** The time in a timestamp wraps here. */
 const TIME_END = STAMP_MIN / PROMISE_PARTS;
@@ -15,8 +15,7 @@ export const promiseOf = (stamp: number): number =>
  * clock and echoes the last clock received from the other side. A node that sees its own timestamp echoed knows that
  * the frame was started after that time.
  *
- * The lowest bits of a timestamp hold the frame's promise. Older releases only echo timestamps, and promise a whole
- * election timeout, which covers any lease. So nodes need not know each other's release.
+ * The lowest bits of a timestamp hold the frame's promise.
  */
 export class EchoClock {
   readonly #clock: LeaseClock;

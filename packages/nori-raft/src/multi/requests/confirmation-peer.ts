@@ -8,8 +8,6 @@ import type { NodeId } from '../ports.js';
  */
 export class ConfirmationPeer {
   readonly node: NodeId;
-  /** The frame revision that the node's current process has announced. */
-  readonly revision: number;
   /** The node has missed a deadline or refused a request, and has confirmed none since. */
   isLate = false;
   /** The median of the last three round trips, so that one stall does not delay later hedges. 0: none is known. */
@@ -20,9 +18,8 @@ export class ConfirmationPeer {
   #timedId = 0;
   #timedSinceMs = 0;
 
-  constructor(node: NodeId, revision: number) {
+  constructor(node: NodeId) {
     this.node = node;
-    this.revision = revision;
   }
 
   isFasterThan(other: ConfirmationPeer): boolean {

@@ -1,7 +1,7 @@
 import type { ResolvedMultiOptions } from '../multi-options.js';
 import type { NodeId } from '../ports.js';
 import { encodeConfirmationRequest, encodeConfirmationResponse } from '../wire/frame-encoder.js';
-import { CONFIRMATIONS_REVISION, type TermQuery } from '../wire/frame-format.js';
+import type { TermQuery } from '../wire/frame-format.js';
 import type { Outbox } from '../wire/outbox.js';
 import { ConfirmationPeer } from './confirmation-peer.js';
 import type { Leadership, VoterQuery } from './leadership.js';
@@ -107,8 +107,8 @@ export class Confirmations {
 
   /** See `PeerReceiver.onPeerRevision`. */
   setRevision(node: NodeId, revision: number | undefined): void {
-    if (revision === undefined) this.#peers.delete(node);
-    else this.#peers.set(node, new ConfirmationPeer(node, revision));
+    if (revision) this.#peers.set(node, new ConfirmationPeer(node));
+    else this.#peers.delete(node);
     this.#surveyDueMs = Number.NEGATIVE_INFINITY;
   }
 
@@ -147,15 +147,9 @@ export class Confirmations {
     this.#setTimer(this.#dueMs(batch), nowMs);
   };
 
-  /** A voter of an older release may be part of the fastest quorum, and responds only to heartbeats. */
   #canAsk({ voters, needed }: Leadership): boolean {
     let connected = 0;
-    for (const { node } of voters) {
-      const peer = this.#peers.get(node);
-      if (peer === undefined) continue;
-      if (peer.revision < CONFIRMATIONS_REVISION) return false;
-      connected++;
-    }
+    for (const { node } of voters) if (this.#peers.has(node)) connected++;
     return connected >= needed;
   }
 
@@ -167,7 +161,7 @@ export class Confirmations {
       if (missing <= 0) continue;
       for (const { node } of leadership.voters) {
         const peer = this.#peers.get(node);
-        if (peer === undefined || peer.revision < CONFIRMATIONS_REVISION || requestTo(node, batch)) continue;
+        if (peer === undefined || requestTo(node, batch)) continue;
         if (batch.asksAll || this.#isAmongFastest(peer, leadership)) requests.push(newRequest(peer, batch, nowMs));
       }
     }

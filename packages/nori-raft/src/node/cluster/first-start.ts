@@ -10,7 +10,7 @@ import { EMPTY_STATE } from '../replicated-state.js';
 import { verifyFile } from '../storage/checked-file.js';
 import type { NodeDirectory } from '../storage/node-directory.js';
 import { type SnapshotFile, type SnapshotMeta, snapshotBytes } from '../storage/snapshot-store.js';
-import { type Description, describe, describeState, NO_STATE } from './initial-state.js';
+import { type Description, describeState, NO_STATE } from './initial-state.js';
 import type { JoinStep } from './joining.js';
 
 const INITIAL_FILE = 'raft-initial';
@@ -68,7 +68,7 @@ export class FirstStart {
   async describe(): Promise<void> {
     const backup = this.#backup;
     this.#own = await describeState(this.#runner.snapshots);
-    const state = backup ? describe('backup', backup.contentChecksum, 0) : this.#own;
+    const state = backup ? ({ origin: 'backup', checksum: backup.contentChecksum, size: 0 } as const) : this.#own;
     this.initial = { ...state, source: this.#settings.bootstrapFrom ?? '' };
   }
 

@@ -12,18 +12,7 @@ const FIELDS_MAX = 32;
 /** A node's state, as it announces it. */
 export type Description = Omit<InitialState, 'source'>;
 
-/** The last four fields make a node of 0.7.0 accept only an equal state in place of this one. */
-export const describe = (origin: Description['origin'], checksum: number, size: number): Description => ({
-  origin,
-  checksum,
-  size,
-  mayBeBlank: size === 0,
-  shape: checksum,
-  samples: [],
-  seedItems: 0,
-});
-
-export const NO_STATE = describe('values', 0, 0);
+export const NO_STATE: Description = { origin: 'values', checksum: 0, size: 0 };
 
 /** Counts the items of collections, and the other values that are not empty, zero or false. */
 function sizeOf(value: unknown): number {
@@ -51,7 +40,7 @@ export async function describeState(snapshots: MachineSnapshots): Promise<Descri
           if (kind === 'bytes') size += countNonZero(chunk);
           for (const value of values.splice(0)) size += sizeOf(kind === 'values' ? [value] : value);
         }
-        return describe(kind === 'bytes' ? 'bytes' : 'values', checksum, size);
+        return { origin: kind === 'bytes' ? 'bytes' : 'values', checksum, size };
       },
       (value) => values.push(value),
     );

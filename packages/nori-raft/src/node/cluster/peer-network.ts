@@ -302,13 +302,6 @@ export class PeerNetwork implements PeerTransport {
 
   #receiveReport(peer: Peer, report: PeerReport): void {
     const from = report.id;
-    // A recovery describes no machine either. It must hear of every member that runs, and has a cluster but no log.
-    if (this.#listener.describe && !report.machine && (report.clusterId === '' || report.progress.lastIndex > 0)) {
-      peer.report = undefined;
-      peer.problem = 'it runs nori-raft 0.6.0';
-      this.#listener.warn(`${from} runs nori-raft 0.6.0, and is ignored. Stop all nodes, and upgrade them together.`);
-      return;
-    }
     // Do not wait for a dial to its old address, which may take seconds to fail.
     const hasMoved =
       peer.processes.out === undefined &&

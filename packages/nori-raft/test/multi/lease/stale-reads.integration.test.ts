@@ -28,17 +28,9 @@ test('lease reads cost no round and no frame', async () => {
   await c.close();
 });
 
-test.each([
-  ['no round', 1, 0],
-  ['one round per group and cycle beside an older release', 0, 1],
-])('ReadIndex reads cost %s, and one frame per peer', async (_, revision, roundsEach) => {
+test('ReadIndex reads cost no round, and one frame per peer', async () => {
   const c = await MultiCluster.start({ groups: 30 });
   const node = c.node(1);
-  await c.settled(c.node(3).multi.close());
-  const transport = c.network.transport('n3');
-  const start = (receiver) => transport.start({ ...receiver, frameRevision: revision });
-  await c.settled(c.node(3).open({ transport: { ...transport, start } }));
-  await c.settled(Promise.all([...node.multi.groups].map(({ groupId }) => c.node(3).create(groupId))));
   await c.run(3000);
   const led = [...node.multi.groups].filter(({ role }) => role === 'leader');
   const rounds = () => led.map((group) => group.status().heartbeatRounds);
@@ -49,7 +41,7 @@ test.each([
   const reads = led.flatMap((group) => Array.from({ length: 50 }, () => outcomeOf(group.read())));
   await c.run(2);
   expect(reads.every(({ value }) => value !== undefined)).toBe(true);
-  expect(rounds()).toEqual(before.rounds.map((n) => n + roundsEach));
+  expect(rounds()).toEqual(before.rounds);
   // A second frame per peer may carry responses to that peer's own messages.
   expect(node.multi.stats().framesSent - before.frames).toBeLessThanOrEqual(4);
   await c.close();

@@ -396,7 +396,7 @@ describe('read confirmations', () => {
     await c.settled(done);
   });
 
-  test('are not sent while a voter has an older release, which may follow a rollback', async () => {
+  test('are sent only to the voters whose transport has stated a revision', async () => {
     const c = await GuardedCluster.formed([1, 2, 3], { ...UNGUARDED, preferredLeader: 1 });
     const send = vi.spyOn(c.hosts[1].transport, 'send');
     const requestsOfRead = async () => {
@@ -409,12 +409,15 @@ describe('read confirmations', () => {
     c.kill(3);
     expect(await requestsOfRead()).toEqual(['n2']);
     const { start } = TcpTransport.prototype;
-    const older = vi.spyOn(TcpTransport.prototype, 'start').mockImplementation(function (this: TcpTransport, receiver) {
+    const silent = vi.spyOn(TcpTransport.prototype, 'start').mockImplementation(function (
+      this: TcpTransport,
+      receiver,
+    ) {
       return start.call(this, { ...receiver, frameRevision: undefined, onPeerRevision: undefined });
     });
     await c.start([3], UNGUARDED);
-    older.mockRestore();
-    expect(await requestsOfRead()).toEqual([]);
+    silent.mockRestore();
+    expect(await requestsOfRead()).toEqual(['n2']);
     c.kill(3);
     await c.start([3], UNGUARDED);
     expect(await requestsOfRead()).toEqual(['n2', 'n3']);

@@ -36,7 +36,7 @@ export interface LevelReconcilerDependencies extends PeriodicTaskDependencies {
 /**
  * Raises the cluster's feature level by the steps of {@link nextLevelStep}.
  *
- * The meta leader may run the previous release, which raises no level by itself. So every node does this, until the
+ * The meta leader may run the previous release, which does not know this build's level. So every node does this, until the
  * cluster has the level of its build. The commands are idempotent, and the meta group checks each when it applies it.
  * A step that ends this node, or bars a member that is down, is taken only once its cause has lasted.
  */

@@ -79,7 +79,7 @@ export class SuccessionMonitor extends PeriodicTask {
 
   /**
    * Whether this node must not exchange Raft messages with a member. A replaced node would otherwise give a quorum to
-   * a leader that still serves, such as one of an older release.
+   * a leader that still serves.
    */
   excludes(nodeId: MemberId): boolean {
     const { replacement, directory } = this.#deps;

@@ -1,7 +1,7 @@
 // The two calls with which nodes learn each other's leaders: a search, and a new leader's announcement.
 //
-// Both use the messages of a backup's cut, and only this file knows that. A search is the cut's `locate` step, because
-// releases that predate the search already respond to that step. The callee cannot tell the two apart, and need not.
+// Both use the messages of a backup's cut, and only this file knows that. A search is the cut's `locate` step.
+// The callee cannot tell the two apart, and need not.
 // Both carry each leadership as the end of a log, whose index means nothing here.
 import type { GroupId } from '../../domain/cluster/groups.js';
 import type { MemberId } from '../../domain/cluster/hosts.js';

@@ -27,7 +27,7 @@ export const successionConditions = ({ replacedBy = [], predecessors = [] }: Hea
         `The replaced cluster ${clusterId} still runs on ${nodes}, and ` +
         (serving.length > 0 ? 'may acknowledge writes that this one lacks.' : 'refuses clients.'),
       advice:
-        (serving.length > 0 ? 'It runs an older release, or was reinstated. ' : '') +
+        (serving.length > 0 ? 'It was reinstated, or has not learned of this cluster yet. ' : '') +
         'Stop its nodes. To add one to this cluster, move its data away and start it empty.',
     };
   }),

@@ -97,8 +97,6 @@ export class LeaderFitness {
   }
 
   handleProbe({ requestedBy, padding, echoesPadding, ...standing }: ProbeRequest): ProbeResponse {
-    // Release 0.7.0 sends no reason.
-    if (standing.reason === '' && standing.penalty === PENALTIES.replication) standing.reason = 'replication';
     if (standing.penalty === 0) this.#impairedPeers.delete(standing.nodeId);
     else this.#impairedPeers.set(standing.nodeId, { standing, atMs: this.#deps.clock.monotonic() });
     // If only this node's frames are lost, it still hears the other node and has no symptom of its own.

@@ -1,7 +1,6 @@
 import type { Clock } from 'nori-io';
 import { mustAscend, mustHold } from 'nori-observe/invariants';
 import type { ErrorCodeName } from 'norikv-protocol';
-import { WHOLE_TXNS_LEVEL } from '../../domain/cluster/features.js';
 import type { GroupId } from '../../domain/cluster/groups.js';
 import type { Outcome } from '../../domain/dedup/outcome.js';
 import { type Holdings, holdingsOf, type SharedByUsers } from '../../domain/holders.js';
@@ -54,8 +53,6 @@ export interface CoordinatorDependencies extends SharedByUsers {
   readonly clock: Clock;
   readonly participants: Pick<TxnCalls, 'prepare'>;
   readonly resolver: Resolver;
-  /** The cluster's, as far as this node knows. */
-  readonly featureLevel: () => number;
 }
 
 /** What the commit of a callback transaction may add. It has at most one of these. */
@@ -427,13 +424,10 @@ export class Coordinator {
 
   /** The decision has copies of the participants' changes, so that a watch can deliver them at once (rule 32). */
   #stepOf({ id, parts, layout }: Attempt, received: readonly Vote[]): DecideStep {
-    const { store, featureLevel } = this.#deps;
     const votes = withinReadLimit(layout, received);
-    const logsCopies = featureLevel() >= WHOLE_TXNS_LEVEL || store.settledMachine(id.home)?.logsCopies;
-    const changes =
-      logsCopies && writesInSeveralGroups(id.home, votes, parts.at(-1)!.txn)
-        ? votes.map(({ verdict }, at) => changesOfPart(parts[at]!.txn, verdict as TxnSuccess))
-        : undefined;
+    const changes = writesInSeveralGroups(id.home, votes, parts.at(-1)!.txn)
+      ? votes.map(({ verdict }, at) => changesOfPart(parts[at]!.txn, verdict as TxnSuccess))
+      : undefined;
     return { kind: 'decide', attempt: id, layout, votes, changes };
   }
 

@@ -30,8 +30,6 @@ export interface CrossGroupTxnsDependencies extends SharedByUsers {
   readonly store: TxnStore;
   readonly clock: Clock;
   readonly meter: Meter;
-  /** The cluster's, as far as this node knows. */
-  readonly featureLevel: () => number;
   /** The calls of another node. */
   readonly remote: (nodeId: string) => MemberTxnCalls;
 }
@@ -80,7 +78,6 @@ export class CrossGroupTxns {
       clock,
       participants: calls,
       resolver: this.#resolver,
-      featureLevel: deps.featureLevel,
       memoryLimits,
       holders,
     });

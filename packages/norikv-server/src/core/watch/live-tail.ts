@@ -311,7 +311,7 @@ export class LiveTail {
         this.#wakeAll();
         this.#close(group);
       } else if (window.end.timeMs === undefined && position.timeMs !== undefined) {
-        // The window's end came from an older release, without a time. No entry will add one while the group is idle.
+        // The window's end came from a saved cursor without a time. No entry will add one while the group is idle.
         this.#recent.append(group, [], position);
       }
     }

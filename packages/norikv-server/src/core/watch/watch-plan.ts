@@ -1,13 +1,12 @@
 // Validates the query of a watch, and resolves it to Raft groups and positions.
 
 import { LIMITS } from 'norikv-protocol';
-import { WHOLE_TXNS_LEVEL } from '../../domain/cluster/features.js';
 import { type GroupId, groupIdAt } from '../../domain/cluster/groups.js';
 import { isAtEnd, type SplitBoundary } from '../../domain/cluster/split-boundary.js';
 import { keyText } from '../../domain/codec/byte-text.js';
 import type { Holder } from '../../domain/holders.js';
 import type { TimedPosition } from '../../domain/kv/timed-position.js';
-import { asNodeError, NodeError } from '../../domain/node-error.js';
+import { asNodeError } from '../../domain/node-error.js';
 import { KeyRanges, keyBytes } from '../../domain/watch/key-ranges.js';
 import type { WatchQuery } from '../../ports/change-feed.js';
 import type { Router } from '../requests/router.js';
@@ -22,8 +21,8 @@ export interface WatchPlan {
   readonly rangesHash: number;
   /** Whether the watch merges the parts of transactions. */
   readonly parts: boolean;
-  /** Whether it delivers transactions whole. `later`: only the cluster's feature level prevents that. */
-  readonly whole: boolean | 'later';
+  /** Whether it delivers transactions whole. */
+  readonly whole: boolean;
   /** Ascending. With `parts`, all groups, because any may be the home of a transaction. */
   readonly groups: readonly GroupId[];
   /** Whether the watch must deliver an initial state, or the rest of one. */
@@ -36,13 +35,6 @@ export interface WatchPlan {
 export interface WatchOrigin extends Pick<Cursor, 'starts' | 'mayBeTorn' | 'load'> {
   /** Undefined for a group that the watch has not followed so far. */
   readonly positions: readonly (TimedPosition | undefined)[];
-}
-
-export interface LevelSource {
-  /** The cluster's feature level, as far as this node knows. */
-  readonly featureLevel: () => number;
-  /** Whether this node has `hold-feature-level`. */
-  readonly holdsLevel: boolean;
 }
 
 const validate = ({ keys, prefixes, progressIntervalMs }: WatchQuery): void => {
@@ -68,10 +60,8 @@ export class WatchPlanner {
   readonly #clusterId: Uint8Array;
   readonly #allGroups: readonly GroupId[];
   readonly #boundary: SplitBoundary | undefined;
-  readonly #level: LevelSource;
 
-  constructor(router: Router, clusterId: Uint8Array, boundary: SplitBoundary | undefined, level: LevelSource) {
-    this.#level = level;
+  constructor(router: Router, clusterId: Uint8Array, boundary: SplitBoundary | undefined) {
     this.#boundary = boundary;
     this.#router = router;
     this.#clusterId = clusterId;
@@ -80,21 +70,20 @@ export class WatchPlanner {
 
   /**
    * @returns the plan, and its origin unless it starts afresh
-   * @throws NodeError `INVALID_ARGUMENT`, `COMPACTED`, `UNAVAILABLE`
+   * @throws NodeError `INVALID_ARGUMENT`, `COMPACTED`
    */
   plan(query: WatchQuery): { readonly plan: WatchPlan; readonly origin: WatchOrigin | undefined } {
     validate(query);
     const ranges = new KeyRanges(query.keys.map(keyText), query.prefixes.map(keyText));
     const cursor = query.cursor === '' ? undefined : decodeCursor(query.cursor);
     const groups = this.#groupsOf(ranges);
-    const wantsParts = groups.length > 1 && query.partial !== true;
-    const parts = wantsParts && this.#level.featureLevel() >= WHOLE_TXNS_LEVEL;
+    const parts = groups.length > 1 && query.partial !== true;
     const plan: WatchPlan = {
       ranges,
       marksExpiries: query.expiries === true,
       rangesHash: hashOfRanges(ranges),
       parts,
-      whole: wantsParts ? parts || 'later' : groups.length === 1,
+      whole: parts || groups.length === 1,
       groups: parts ? this.#allGroups : groups,
       initial: cursor === undefined ? query.initial : cursor.load !== undefined,
       progressIntervalMs: query.progressIntervalMs || LIMITS.watchProgressMsDefault,
@@ -153,7 +142,9 @@ export class WatchPlanner {
       return plan.groups.map(() => start);
     }
     if (this.#allGroups.length === 1 && positions.length > 1) return positions;
-    if (starts !== undefined && !plan.parts) throw this.#cannotMerge(plan);
+    // Without the merge, a watch would repeat the parts that it has delivered before their resolves.
+    if (starts !== undefined && !plan.parts)
+      throw compacted('The cursor is from a watch of whole transactions, so `partial` cannot use it.');
     const groups = plan.parts && starts === undefined ? this.#groupsOf(plan.ranges) : plan.groups;
     // Without a boundary, a cursor from before a split usually has too few positions. If it has as many, as for a
     // single key, it fails later, because it lies before the start of the new log.
@@ -161,13 +152,5 @@ export class WatchPlanner {
     return groups.length === plan.groups.length
       ? positions
       : plan.groups.map((group) => positions[groups.indexOf(group)]);
-  }
-
-  /** Without the merge, a watch would repeat the parts that it has delivered before their resolves. */
-  #cannotMerge({ whole }: WatchPlan): NodeError {
-    if (whole !== 'later')
-      return compacted('The cursor is from a watch of whole transactions, so `partial` cannot use it.');
-    if (this.#level.holdsLevel) return compacted('The cursor is from a higher feature level, as after a rollback.');
-    return new NodeError('UNAVAILABLE', "This node does not have the cursor's feature level yet. Retry shortly.");
   }
 }

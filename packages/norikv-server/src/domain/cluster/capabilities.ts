@@ -5,9 +5,9 @@
 // must store the same state. They do store the record's version text unchanged, so these facts are appended to it as
 // semver build metadata:
 //
-//     0.4.0+keys.encrypted.held.from.11.supports.10.level.3
+//     0.9.0+keys.encrypted.held.from.16.supports.15.level.3
 //
-// That is release 0.4.0 with an encryption key. Its build has level 11, and it holds level 10. The oldest releases read
+// That is release 0.9.0 with an encryption key. Its build has level 16, and it holds level 15. The oldest releases read
 // only the final `level.N`, and refuse a node below the lowest such number among the members. They must decide as this
 // release does, so N is at most `AUTOMATIC_LEVEL_MAX`, and each later part is written before those that they read.
 //
@@ -20,7 +20,7 @@ export type KeyUse = 'encrypted' | 'plaintext';
 export interface NodeCapabilities {
   /** False for an initial member that has not registered yet. It has level 1, unless others register it. */
   readonly isKnown: boolean;
-  /** The software version, such as `0.4.0`. */
+  /** The software version, such as `0.8.0`. */
   readonly version: string;
   /** The highest feature level that the node lets the cluster use. */
   readonly level: number;

@@ -66,7 +66,6 @@ const start = async (fs) => {
 test.each([
   ['a restore without a quorum', NEXT, { awaitsQuorum: true }],
   ['a node that only joins a successor', NEXT, { phase: 'joining' }],
-  ['a successor of an older release', NEXT, { revision: 1 }],
   ['a copy', 'c'.repeat(32), {}],
   ['another restore of the same cluster', successorClusterId(FORMER, '4'.repeat(32)), {}],
   ['a predecessor', FORMER, {}],

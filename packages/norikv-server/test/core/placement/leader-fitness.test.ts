@@ -22,7 +22,6 @@ test('a cooldown doubles with each relapse up to its maximum, and is forgotten a
 
 test.each([
   ['its reason', { penalty: 2, reason: 'replication' }, ['n2', 'n2~1']],
-  ['the penalty of release 0.7.0', { penalty: 3, reason: '' }, ['n2', 'n2~1']],
   ['no other reason', { penalty: 3, reason: 'disk' }, ['n2']],
 ])("a peer's whole host is avoided for lost entries, which it shows by %s", (_, standing, avoided) => {
   let penalized: string[] = [];

@@ -90,7 +90,7 @@ test('accepts arbitrary bytes with a valid checksum, or rejects them as invalid'
   );
 });
 
-test('reads a cursor with starts and an initial state, which 0.7.0 parses as pairs of varints', () => {
+test('reads a cursor with starts and an initial state, which is written as pairs of varints', () => {
   const golden = 'AW5vcmlrdi1jdXJzb3ItdjMFAwKHjpw4h46cOIeOnDiHjpw4EhSAwOKF42gLkAPPDwCJAwIDAWvIAQBVc3ol';
   const positions = [
     { term: 9, index: 20, timeMs: 1_800_000_000_000 },

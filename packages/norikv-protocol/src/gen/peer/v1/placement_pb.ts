@@ -131,7 +131,7 @@ export type ProbeRequest = Message<"peer.v1.ProbeRequest"> & {
 
   /**
    * The reason for the penalty: `disk`, `link`, `quorum` or `replication`. With `replication`, the sender's whole host
-   * is avoided. Release 0.7.0 sends none, and infers `replication` from penalty 3.
+   * is avoided.
    *
    * @generated from field: string reason = 7;
    */

@@ -10,7 +10,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file peer/v1/relay.proto.
  */
 export const file_peer_v1_relay: GenFile = /*@__PURE__*/
-  fileDesc("ChNwZWVyL3YxL3JlbGF5LnByb3RvEgdwZWVyLnYxIk8KC0NhbGxSZXF1ZXN0Eg4KBnRhcmdldBgBIAEoCRIOCgZtZXRob2QYAiABKA0SDAoEYm9keRgDIAEoDBISCgp0aW1lb3V0X21zGAQgASgNIhwKDENhbGxSZXNwb25zZRIMCgRib2R5GAEgASgMIhQKEkdldFN0YW5kaW5nUmVxdWVzdCItChNHZXRTdGFuZGluZ1Jlc3BvbnNlEhYKDnVzZXJzX3JldmlzaW9uGAEgASgBIiYKEkVuYWJsZVdhdGNoUmVxdWVzdBIQCghleHBpcmllcxgBIAEoCCImChNFbmFibGVXYXRjaFJlc3BvbnNlEg8KB3JlZnVzYWwYASABKAky0AEKBVJlbGF5EjMKBENhbGwSFC5wZWVyLnYxLkNhbGxSZXF1ZXN0GhUucGVlci52MS5DYWxsUmVzcG9uc2USSAoLR2V0U3RhbmRpbmcSGy5wZWVyLnYxLkdldFN0YW5kaW5nUmVxdWVzdBocLnBlZXIudjEuR2V0U3RhbmRpbmdSZXNwb25zZRJICgtFbmFibGVXYXRjaBIbLnBlZXIudjEuRW5hYmxlV2F0Y2hSZXF1ZXN0GhwucGVlci52MS5FbmFibGVXYXRjaFJlc3BvbnNlYgZwcm90bzM");
+  fileDesc("ChNwZWVyL3YxL3JlbGF5LnByb3RvEgdwZWVyLnYxIk8KC0NhbGxSZXF1ZXN0Eg4KBnRhcmdldBgBIAEoCRIOCgZtZXRob2QYAiABKA0SDAoEYm9keRgDIAEoDBISCgp0aW1lb3V0X21zGAQgASgNIhwKDENhbGxSZXNwb25zZRIMCgRib2R5GAEgASgMIhQKEkdldFN0YW5kaW5nUmVxdWVzdCItChNHZXRTdGFuZGluZ1Jlc3BvbnNlEhYKDnVzZXJzX3JldmlzaW9uGAEgASgBMoYBCgVSZWxheRIzCgRDYWxsEhQucGVlci52MS5DYWxsUmVxdWVzdBoVLnBlZXIudjEuQ2FsbFJlc3BvbnNlEkgKC0dldFN0YW5kaW5nEhsucGVlci52MS5HZXRTdGFuZGluZ1JlcXVlc3QaHC5wZWVyLnYxLkdldFN0YW5kaW5nUmVzcG9uc2ViBnByb3RvMw");
 
 /**
  * @generated from message peer.v1.CallRequest
@@ -92,42 +92,6 @@ export const GetStandingResponseSchema: GenMessage<GetStandingResponse> = /*@__P
   messageDesc(file_peer_v1_relay, 3);
 
 /**
- * @generated from message peer.v1.EnableWatchRequest
- */
-export type EnableWatchRequest = Message<"peer.v1.EnableWatchRequest"> & {
-  /**
-   * @generated from field: bool expiries = 1;
-   */
-  expiries: boolean;
-};
-
-/**
- * Describes the message peer.v1.EnableWatchRequest.
- * Use `create(EnableWatchRequestSchema)` to create a new message.
- */
-export const EnableWatchRequestSchema: GenMessage<EnableWatchRequest> = /*@__PURE__*/
-  messageDesc(file_peer_v1_relay, 4);
-
-/**
- * @generated from message peer.v1.EnableWatchResponse
- */
-export type EnableWatchResponse = Message<"peer.v1.EnableWatchResponse"> & {
-  /**
-   * Why the level cannot rise. Empty: the meta group has committed it.
-   *
-   * @generated from field: string refusal = 1;
-   */
-  refusal: string;
-};
-
-/**
- * Describes the message peer.v1.EnableWatchResponse.
- * Use `create(EnableWatchResponseSchema)` to create a new message.
- */
-export const EnableWatchResponseSchema: GenMessage<EnableWatchResponse> = /*@__PURE__*/
-  messageDesc(file_peer_v1_relay, 5);
-
-/**
  * What a node asks of a third one in order to serve watches while its link to a peer is down. Only nodes use it
  * (docs/formats/peer-call.md). Every call is safe to repeat.
  *
@@ -153,16 +117,6 @@ export const Relay: GenService<{
     methodKind: "unary";
     input: typeof GetStandingRequestSchema;
     output: typeof GetStandingResponseSchema;
-  },
-  /**
-   * Does nothing. Only release 0.7.0 calls it, while its meta state lags.
-   *
-   * @generated from rpc peer.v1.Relay.EnableWatch
-   */
-  enableWatch: {
-    methodKind: "unary";
-    input: typeof EnableWatchRequestSchema;
-    output: typeof EnableWatchResponseSchema;
   },
 }> = /*@__PURE__*/
   serviceDesc(file_peer_v1_relay, 0);

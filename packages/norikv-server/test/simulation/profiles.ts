@@ -613,7 +613,6 @@ const VIEWS = {
   viewFullDisks: withViews({ ...BASIC.fullDisks, checksLeaders: false, restMs: 400 }),
 } satisfies Record<string, Profile>;
 
-/** Plain writes leave the released cluster at level 3, so the first upgraded node raises the level. */
 const UPGRADES = {
   upgradeMixed: { ...BASIC.mixed, upgrades: 'rolling' },
   upgradeOneGroup: { ...BASIC.mixed, groups: 1, upgrades: 'rolling' },

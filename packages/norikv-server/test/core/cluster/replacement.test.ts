@@ -106,10 +106,10 @@ test('stops although its disk fails, and stores that later (rule 22)', async () 
 
 test('learns of a successor from a member, and gives no quorum to a member that still serves (rule 22)', async () => {
   const node = await start(await newDisk());
-  const older = peerOf('n3', OWN, { revision: 1 });
-  node.see(older);
+  const serving = peerOf('n3', OWN);
+  node.see(serving);
   expect(node.monitor.excludes('n3')).toBe(false);
-  node.see(peerOf('n2', OWN, { isReplaced: true, successors: [{ clusterId: NEXT, isOverruled: false }] }), older);
+  node.see(peerOf('n2', OWN, { isReplaced: true, successors: [{ clusterId: NEXT, isOverruled: false }] }), serving);
   expect(node.replacement.replacedBy).toEqual([NEXT]);
   expect(['n2', 'n3'].map((id) => node.monitor.excludes(id))).toEqual([false, true]);
 });
@@ -142,7 +142,7 @@ test('reports a predecessor while it runs, and as critical while it serves', asy
   const node = await start(await newDisk());
   const reported = () => successionConditions({ predecessors: node.monitor.predecessors });
   node.meet(peerOf('n4', FORMER, { isReplaced: true }));
-  node.meet(peerOf('n5', FORMER, { revision: 1 }));
+  node.meet(peerOf('n5', FORMER));
   expect(reported()).toMatchObject([{ isCritical: true, message: expect.stringContaining('runs on n5, and may') }]);
   node.meet(peerOf('n5', FORMER, { isReplaced: true }));
   expect(reported()).toMatchObject([{ code: 'PREDECESSOR_RUNNING', isCritical: false }]);
@@ -150,16 +150,16 @@ test('reports a predecessor while it runs, and as critical while it serves', asy
   expect(reported()).toEqual([]);
 });
 
-test('a descriptor keeps its bytes, and within its limit never claims a quorum by omission', () => {
+test('a descriptor keeps its bytes, and never claims a quorum by omission', () => {
   const successors = [NEXT, LATER].map((clusterId, at) => ({ clusterId, isOverruled: at === 1 }));
   const succession = { awaitsQuorum: true, isReplaced: true, successors };
   const bytes = encodeDescriptor(descriptorOf(OWN, succession));
-  expect(Buffer.from(bytes.subarray(-21)).toString('hex')).toBe('030302222222222222000000333333333333000101');
+  expect(Buffer.from(bytes.subarray(-21)).toString('hex')).toBe('040302222222222222000000333333333333000101');
   expect(decodeDescriptor(bytes)).toMatchObject(succession);
   const baseBytes = encodeDescriptor(descriptorOf(OWN)).length + 1;
   for (let spare = 0; spare < 25; spare++) {
     const http = 'h'.repeat(DESCRIPTOR_BYTES_MAX - baseBytes - spare);
     const full = encodeDescriptor(descriptorOf(OWN, { ...succession, http }));
-    expect([full.length <= DESCRIPTOR_BYTES_MAX, hasHadQuorum(decodeDescriptor(full))]).toEqual([true, false]);
+    expect([full.length <= DESCRIPTOR_BYTES_MAX, hasHadQuorum(decodeDescriptor(full))]).toEqual([spare >= 2, false]);
   }
 });

@@ -314,9 +314,9 @@ def versioned(result: Any) -> Request:
 
 
 def committed(result: norikv.TxnResult) -> Request:
-    if result.failed is not None:
-        reason, index, key, current = result.failed
-        return present(committed=False, reason=reason, index=index, key=encode(key), current=current and str(current))
+    if (failed := result.failed) is not None:
+        key, current = encode(failed.key), failed.current and str(failed.current)
+        return present(committed=False, reason=failed.reason, index=failed.index, key=key, current=current)
     writes = [
         present(**versioned(write), deleted=write.deleted, value=None if write.value is None else str(write.value))
         for write in result.writes

@@ -29,7 +29,6 @@ class Client:
     :raises UnavailableError: no node was reachable within ``connect_timeout``, or no certificate was accepted
     """
 
-    @explained
     def __init__(
         self,
         endpoints: Endpoints,

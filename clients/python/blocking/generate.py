@@ -2,6 +2,7 @@
 
 1. A definition is dropped if a line before its body ends with ``# asyncio only``.
 2. unasync removes ``async`` and ``await`` and applies `NAMES`. `PHRASES` covers what is more than a name.
+   A substitution that matches in no module is an error: the text that it was meant for has changed.
 3. The definitions and docstrings of the module's file in this folder replace those of the same name, or are added.
 4. Ruff removes the unused imports, and formats the result.
 """
@@ -20,7 +21,7 @@ HERE = Path(__file__).resolve().parent
 PACKAGE = HERE.parent / "src" / "norikv"
 MODULES = {"_aio": "_sync", "_aio_views": "_sync_views"}
 NAMES = {
-    **MODULES,
+    "_aio_views": "_sync_views",
     **{f"Async{name}": name for name in ("Client", "Lock", "Snapshot", "Token", "Transaction", "Watch")},
     "wait_async": "wait",
 }
@@ -86,14 +87,18 @@ def overrides(scope: Scope, own: Scope, lines: list[str]) -> Iterator[Edit]:
             yield slice(after.end_lineno, after.end_lineno), lines[span(node)]
 
 
-def without_async(source: str) -> str:
+def without_async(source: str, used: set[str]) -> str:
+    """Adds the substitutions that have matched to ``used``."""
+    used.update(NAMES.keys() & re.findall(r"\w+", source))
     with tempfile.TemporaryDirectory() as folder:
         path = Path(folder, "module.py")
         path.write_text(source, "utf-8")
         unasync.unasync_files([str(path)], [unasync.Rule(folder, folder, NAMES)])
         source = path.read_text("utf-8")
     for phrase, replacement in PHRASES.items():
-        source = re.sub(phrase, replacement, source)
+        source, count = re.subn(phrase, replacement, source)
+        if count:
+            used.add(phrase)
     return source
 
 
@@ -102,9 +107,9 @@ def ruff(source: str, path: Path, *arguments: str) -> str:
     return subprocess.run(command, input=source, stdout=subprocess.PIPE, encoding="utf-8", check=True).stdout
 
 
-def generate(origin: str, path: Path) -> str:
+def generate(origin: str, path: Path, used: set[str]) -> str:
     source = (PACKAGE / f"{origin}.py").read_text("utf-8")
-    source = without_async(edited(source, list(drops(ast.parse(source), source.splitlines()))))
+    source = without_async(edited(source, list(drops(ast.parse(source), source.splitlines()))), used)
     own = (HERE / path.name).read_text("utf-8")
     source = edited(source, list(overrides(ast.parse(source), ast.parse(own), own.splitlines(keepends=True))))
     source = ruff(source, path, "check", "--fix-only", "--unsafe-fixes", "--select", "F401,I,UP028")
@@ -112,11 +117,18 @@ def generate(origin: str, path: Path) -> str:
     return ruff(header + source, path, "format")
 
 
-if __name__ == "__main__":
-    for origin, name in MODULES.items():
-        path = PACKAGE / f"{name}.py"
-        source = generate(origin, path)
+def main() -> None:
+    used: set[str] = set()
+    paths = {origin: PACKAGE / f"{name}.py" for origin, name in MODULES.items()}
+    sources = {path: generate(origin, path, used) for origin, path in paths.items()}
+    if unused := (NAMES.keys() | PHRASES.keys()) - used:
+        sys.exit(f"These substitutions of generate.py match nothing. Correct or remove them: {sorted(unused)}")
+    for path, source in sources.items():
         if "--check" not in sys.argv:
             path.write_bytes(source.encode())
         elif source != path.read_text("utf-8"):
             sys.exit(f"{path.name} is stale or was edited by hand. Run `sh tasks.sh generate` in clients/python.")
+
+
+if __name__ == "__main__":
+    main()

@@ -7,6 +7,7 @@ import sys
 import time
 import unittest
 from concurrent.futures import Future, ThreadPoolExecutor
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
 from unittest import mock
@@ -88,7 +89,7 @@ class WatchTest(NodesTest):
         self.db.put(self.key, "", ttl=0.05)
         changes = (change for batch in watch for change in batch.changes)
         put = next(changes)
-        self.assertEqual((put.kind, next(changes)), ("put", put._replace(kind="delete", value=None, expired=True)))
+        self.assertEqual((put.kind, next(changes)), ("put", replace(put, kind="delete", value=None, expired=True)))
 
     def test_a_consumer_that_has_paused_is_synced_only_with_the_last_change(self) -> None:
         for size in (1, 20_000):

@@ -306,7 +306,8 @@ class OwnReadsTest(ViewsTest):
             tx.put(self.c, "after")
             return [entry.value for entry in scan]
 
-        result, versions = self.db.transact(read, with_versions=True)
+        committed = self.db.transact(read, with_versions=True)
+        result, versions = committed.result, committed.versions
         self.assertEqual((result, len(versions)), ([b"1", b"before"], 1))
         self.assertEqual(versions[self.c], self.db.get(self.c).version)
 

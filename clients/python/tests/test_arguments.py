@@ -125,21 +125,10 @@ class VersionTest(unittest.TestCase):
             self.assertRaises(TypeError, Delete, "a", if_version=wrong)
 
 
-class OptionsTest(unittest.TestCase):
-    def test_a_wrong_option_names_the_known_ones(self) -> None:
-        db: Any = norikv.AsyncClient("localhost")
-        put: Any = Put
-        wrong: Any
-        for wrong, hint in (
-            (lambda: db.put("a", "1", ttl_ms=5), "Did you mean 'ttl'"),
-            (lambda: db.put("a", "1", nx=True), "'nx'. The options are ttl, expires_at, keep_ttl, if_absent"),
-            (lambda: db.delete("a", ifVersion="1.1"), "Did you mean 'if_version'"),
-            (lambda: db.put("a", "1", 60), "by keyword. The options are ttl, expires_at, keep_ttl"),
-            (lambda: put("a", "1", {"ttl": 60}), "by keyword"),
-            (lambda: db.put("a", 1), r"use str\(value\)$"),
-        ):
-            with self.assertRaisesRegex(TypeError, hint):
-                asyncio.run(wrong())
+class ValueTypesTest(unittest.TestCase):
+    def test_a_number_is_no_value(self) -> None:
+        with self.assertRaisesRegex(TypeError, r"use str\(value\)$"):
+            Put("a", 1)  # type: ignore[arg-type]
 
 
 if __name__ == "__main__":

@@ -5,7 +5,7 @@ import unittest
 import weakref
 from collections.abc import Sequence
 from functools import partial
-from typing import Any, get_type_hints
+from typing import Any
 from unittest import mock
 
 from fake_node import NUMBERS
@@ -402,7 +402,7 @@ class DispatcherTest(unittest.TestCase):
         self.run_for(0.15)
         self.assertEqual(self.codes(call), ["DEADLINE_EXCEEDED", "OUTCOME_UNKNOWN"])
 
-    def test_an_entry_has_its_expiry_and_remains_a_triple(self) -> None:
+    def test_an_entry_has_its_expiry_which_equality_ignores(self) -> None:
         (stream,) = self.start(1)
         call = self.submit([Get("a", "lease", None), Get("b", "lease", None)])
         self.take(stream)
@@ -410,8 +410,7 @@ class DispatcherTest(unittest.TestCase):
         results.MergeFrom(ResultFrame(expiry_rows=[0], expiries_ms=[1500]))
         self.dispatcher.receive(stream, results)
         self.assertEqual([entry.expires_at for entry in pickle.loads(pickle.dumps(call.results))], [None, 1.5])
-        self.assertEqual(tuple(get_type_hints(norikv.Entry)), norikv.Entry._fields)
-        self.assertEqual(call.results[1], (b"b", b"v", (1, 1)))
+        self.assertEqual(call.results[1], norikv.Entry(b"b", b"v", Version(1, 1)))
 
     def test_an_idle_client_needs_no_timer(self) -> None:
         (stream,) = self.start(1)

@@ -2,8 +2,12 @@
 
 import ast
 import graphlib
+import subprocess
+import sys
 import unittest
 from pathlib import Path
+
+import norikv
 
 PACKAGE = Path(__file__).parent.parent / "src" / "norikv"
 
@@ -27,6 +31,19 @@ class ImportsTest(unittest.TestCase):
         # Raises CycleError, which lists the modules of a cycle.
         order = list(graphlib.TopologicalSorter(graph).static_order())
         self.assertEqual(order[-1], "__init__")
+
+    def test_a_name_loads_only_its_own_modules(self) -> None:
+        program = (
+            "import sys, norikv\n"
+            "def show(): print(*sorted({'grpc', 'norikv._aio', 'norikv._types'} & sys.modules.keys()), end=';')\n"
+            "show(); norikv.NoriError, norikv.Entry; show(); norikv.Client; show()"
+        )
+        output = subprocess.check_output([sys.executable, "-c", program], cwd=PACKAGE.parent, text=True)
+        self.assertEqual(output, ";norikv._types;grpc norikv._types;")
+
+    def test_every_exported_class_has_its_public_name(self) -> None:
+        exports = [getattr(norikv, name) for name in norikv.__all__]
+        self.assertEqual([each for each in exports if isinstance(each, type) and each.__module__ != "norikv"], [])
 
 
 if __name__ == "__main__":

@@ -1,6 +1,7 @@
 """Every public call refuses an unknown option, and a condition or prefix without a value, before it sends anything."""
 
 import asyncio
+import dataclasses
 import inspect
 import math
 import unittest
@@ -63,9 +64,9 @@ OTHER_PARAMETERS = {
 
 def is_result(public: Any) -> bool:
     """Whether an export only carries what a call has returned or raised."""
-    kinds = (tuple, BaseException, norikv.UpdateAction, norikv.Versions, norikv.Committed, norikv.Page)
+    kinds = (BaseException, norikv.UpdateAction, norikv.Version, norikv.Versions)
     return not (inspect.isclass(public) or inspect.isfunction(public)) or (
-        inspect.isclass(public) and issubclass(public, kinds)
+        inspect.isclass(public) and (issubclass(public, kinds) or dataclasses.is_dataclass(public))
     )
 
 
@@ -134,7 +135,7 @@ class RefusalsTest(unittest.TestCase):
         version = norikv.Version(1, 2)
         with norikv.Client(self.node.address, timeout=2, connect_timeout=60) as db:
             for entry in (norikv.Entry(b"k", b"1", version), norikv.CounterEntry(1, version, None)):
-                with self.assertRaisesRegex(norikv.InvalidArgumentError, "is an entry"):
+                with self.assertRaisesRegex(norikv.InvalidArgumentError, "has the type .*Entry"):
                     db.put_json("k", entry)
 
     def test_an_option_may_be_unset_beside_one_that_restricts_the_call(self) -> None:

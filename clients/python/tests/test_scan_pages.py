@@ -23,15 +23,15 @@ class ScanPageTest(unittest.TestCase):
                     {"key": b"c", "value": b"3", "version": {"term": 8, "index": 3}},
                 ]
             )
-            self.assertEqual(page, [(b"a", b"1", (7, 1)), (b"b", value, (term, 2)), (b"c", b"3", (8, 3))])
+            expected = [(b"a", b"1", (7, 1)), (b"b", value, (term, 2)), (b"c", b"3", (8, 3))]
+            self.assertEqual([(entry.key, entry.value, entry.version) for entry in page], expected)
             self.assertEqual([entry.expires_at for entry in page], [None, expiry_ms and 5, None])
             self.assertEqual({(type(entry), type(entry.version)) for entry in page}, {(Entry, Version)})
 
     def test_keys_with_and_without_expiry(self) -> None:
         for expiry_ms in (None, 5000):
             page = read([{"key": b"a"}, {"key": b"b", "expires_at_ms": expiry_ms}], keys_only=True)
-            self.assertEqual(page, [(b"a", None), (b"b", expiry_ms and 5)])
-            self.assertEqual({type(entry) for entry in page}, {KeyEntry})
+            self.assertEqual(page, [KeyEntry(b"a"), KeyEntry(b"b", expiry_ms and 5)])
 
     def test_an_empty_page(self) -> None:
         self.assertEqual([read([]), read([], keys_only=True)], [[], []])

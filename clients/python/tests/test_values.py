@@ -86,10 +86,19 @@ class ValuesTest(unittest.TestCase):
                 _encode_at(value, "$", set()), json.dumps(value, ensure_ascii=False, separators=(",", ":"))
             )
 
+    def test_a_result_is_frozen_and_only_a_page_unpacks(self) -> None:
+        entry = norikv.Entry(b"a", b"1", VERSION, 1.5)
+        page = pickle.loads(pickle.dumps(norikv.Page([entry], "next", "previous")))
+        entries, cursor = page
+        self.assertEqual((entries, cursor, page.previous), ([entry], "next", "previous"))
+        self.assertEqual(dataclasses.asdict(entries[0])["expires_at"], 1.5)
+        self.assertRaises(dataclasses.FrozenInstanceError, setattr, entry, "expires_at", None)
+        self.assertRaises(TypeError, iter, entry)
+
     def test_an_undecodable_value_has_its_key(self) -> None:
         for value in (b" ", b"NaN", b"[-Infinity]", b"[" * 10**6, b"secret", "1".encode("utf-16"), b"secret\xff"):
             entry = norikv.Entry(b"culprit", value, VERSION)
-            for each in (entry, norikv.Change("put", *entry, None)):
+            for each in (entry, norikv.Change("put", entry.key, value, VERSION, None)):
                 self.assert_only_a_field_has_the_key(InvalidArgumentError, each.json)
         self.assert_only_a_field_has_the_key(UnicodeDecodeError, lambda: entry.text)
 

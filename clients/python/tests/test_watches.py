@@ -28,7 +28,7 @@ class WatchesTest(unittest.TestCase):
     def test_a_watch_resumes_with_a_fresh_token_and_ends_with_the_error_of_the_node(self) -> None:
         watch, served = self.open()
         served.put("one")
-        self.assertEqual(next(watch).changes, [("put", b"a", b"1", (1, 1), None, False)])
+        self.assertEqual(next(watch).changes, [norikv.Change("put", b"a", b"1", norikv.Version(1, 1), None)])
         self.node.token = "new"
         served.fail("UNAUTHENTICATED")
         self.assertEqual(next(watch), norikv.WatchBatch([], "one", False, False, 0))
@@ -43,7 +43,8 @@ class WatchesTest(unittest.TestCase):
         self.assertTrue(first.request.expiries)
         eventually(lambda: not first.is_active())
         self.assertTrue(self.node.watches.empty())
-        self.assertEqual([next(watch)[:3], next(watch)[:3]], [([], "start", False), ([], "start", True)])
+        batches = [(batch.changes, batch.cursor, batch.synced) for batch in (next(watch), next(watch))]
+        self.assertEqual(batches, [([], "start", False), ([], "start", True)])
         self.assertEqual(self.node.watches.get_nowait().request.cursor, "start")
 
     def test_only_writes_wait_for_a_starting_asyncio_watch(self) -> None:

@@ -1,9 +1,9 @@
 """Client for NoriKV, a distributed key-value store. Use :class:`Client`, or :func:`connect` with asyncio."""
 
-from ._aio import AsyncClient, connect
-from ._aio_views import AsyncSnapshot, AsyncTransaction
-from ._changes import Change, WatchBatch
-from ._errors import (
+lazy from ._aio import AsyncClient, connect
+lazy from ._aio_views import AsyncSnapshot, AsyncTransaction
+lazy from ._changes import Change, WatchBatch
+lazy from ._errors import (
     ClusterMismatchError,
     CompactedError,
     ConditionError,
@@ -20,13 +20,13 @@ from ._errors import (
     UnavailableError,
     UnimplementedError,
 )
-from ._lock import AsyncLock, Lock
-from ._rows import Delete, Put, PutJson
-from ._sync import Client
-from ._sync_views import Snapshot, Transaction
-from ._tls import Tls
-from ._transactions import Check, Increment, Rejection, Touch, TxnResult, WriteResult
-from ._types import (
+lazy from ._lock import AsyncLock, Lock
+lazy from ._rows import Delete, Put, PutJson
+lazy from ._sync import Client
+lazy from ._sync_views import Snapshot, Transaction
+lazy from ._tls import Tls
+lazy from ._transactions import Check, Increment, Rejection, Touch, TxnResult, WriteResult
+lazy from ._types import (
     DELETE,
     KEEP,
     Committed,
@@ -41,7 +41,7 @@ from ._types import (
     Version,
     Versions,
 )
-from ._watch import AsyncWatch, Watch
+lazy from ._watch import AsyncWatch, Watch
 
 __version__ = "0.8.0"
 
@@ -98,9 +98,3 @@ __all__ = [
     "WriteResult",
     "connect",
 ]
-
-# Show public names, such as norikv.NoriError, in tracebacks and reprs.
-for _name in __all__:
-    _public = globals()[_name]
-    if isinstance(_public, type):
-        _public.__module__ = __name__

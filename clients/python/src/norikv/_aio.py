@@ -19,10 +19,10 @@ from ._instant_reads import client_pages, get_at_one_instant, shows_one_instant
 from ._lock import AsyncLock
 from ._loops import LoopBridge, LoopToken
 from ._operations import Call
-from ._options import explained
 from ._own_client import guarded
 from ._plans import Plan, Until
 from ._prefix_delete import PrefixDelete, prefix_to_delete, range_to_delete
+from ._public import public
 from ._requests import Pages, Update, check_atomic, check_batch, check_keys, check_results
 from ._rows import Delete, Get, Put, PutJson, Row, scan_request
 from ._scheduler import Task
@@ -53,6 +53,7 @@ from ._waiting import Acquiring, deadline_after, sleep_async, wait_async
 from ._watch import AsyncWatch, until_watches_start
 
 
+@public
 class AsyncClient(Core):
     """An asyncio client for one cluster. Share one among all tasks; it works in any event loop and child process.
 
@@ -66,7 +67,6 @@ class AsyncClient(Core):
     _bridge: LoopBridge | None = None  # asyncio only
     _should_connect = True  # asyncio only
 
-    @explained
     def __init__(
         self,
         endpoints: Endpoints,
@@ -96,7 +96,6 @@ class AsyncClient(Core):
         )
 
     @guarded
-    @explained
     async def get(
         self,
         key: Bytes,
@@ -112,7 +111,6 @@ class AsyncClient(Core):
         return found
 
     @guarded
-    @explained
     async def get_json(
         self,
         key: Bytes,
@@ -127,7 +125,6 @@ class AsyncClient(Core):
         return default if entry is None else decode_json(entry.key, entry.value)
 
     @guarded
-    @explained
     async def get_many(
         self,
         keys: Iterable[Bytes],
@@ -147,7 +144,6 @@ class AsyncClient(Core):
         return await self._each([Get(key, consistency, max_staleness) for key in given], timeout)
 
     @guarded
-    @explained
     async def put(
         self,
         key: Bytes,
@@ -183,7 +179,6 @@ class AsyncClient(Core):
         return version
 
     @guarded
-    @explained
     async def put_json(
         self,
         key: Bytes,
@@ -243,7 +238,6 @@ class AsyncClient(Core):
     ) -> Entry | None: ...
 
     @guarded
-    @explained
     async def update(
         self,
         key: Bytes,
@@ -272,7 +266,6 @@ class AsyncClient(Core):
         return await self._update(update, function)
 
     @guarded
-    @explained
     async def update_json(
         self,
         key: Bytes,
@@ -310,7 +303,6 @@ class AsyncClient(Core):
                 return update.entry
 
     @guarded
-    @explained
     async def delete(
         self, key: Bytes, *, if_version: VersionLike = OMITTED, timeout: Seconds | None = None
     ) -> Deletion:
@@ -324,7 +316,6 @@ class AsyncClient(Core):
         return deletion
 
     @guarded
-    @explained
     async def delete_prefix(self, prefix: Bytes, *, all: bool = False, timeout: Seconds | None = None) -> int:
         """Deletes the keys with a prefix, and returns how many it has deleted. The empty prefix needs ``all=True``.
 
@@ -335,7 +326,6 @@ class AsyncClient(Core):
         return await self._delete_keys("delete_prefix", prefix_to_delete(prefix, all), timeout)
 
     @guarded
-    @explained
     async def delete_range(
         self,
         *,
@@ -357,7 +347,6 @@ class AsyncClient(Core):
         return deletion.deleted
 
     @guarded
-    @explained
     async def batch(
         self, operations: Iterable[Put | Delete], *, atomic: bool = True, timeout: Seconds | None = None
     ) -> list[Written]:
@@ -431,7 +420,6 @@ class AsyncClient(Core):
     ) -> AsyncIterator[Entry | KeyEntry]: ...
 
     @guarded
-    @explained
     def scan(
         self,
         *,
@@ -520,7 +508,6 @@ class AsyncClient(Core):
     ) -> Page[Entry | KeyEntry]: ...
 
     @guarded
-    @explained
     async def page(
         self,
         *,
@@ -553,7 +540,6 @@ class AsyncClient(Core):
         )
 
     @guarded
-    @explained
     async def count(
         self,
         *,
@@ -581,7 +567,6 @@ class AsyncClient(Core):
                     yield entry
 
     @guarded
-    @explained
     def snapshot(
         self,
         *,
@@ -667,7 +652,6 @@ class AsyncClient(Core):
     ) -> Result | Committed[Result]: ...
 
     @guarded
-    @explained
     async def transact(
         self,
         function: Callable[[AsyncTransaction], Any],
@@ -703,7 +687,6 @@ class AsyncClient(Core):
                 return transact.result(run, result)
 
     @guarded
-    @explained
     async def txn(
         self,
         *,
@@ -759,7 +742,6 @@ class AsyncClient(Core):
     ) -> int | CounterEntry: ...
 
     @guarded
-    @explained
     async def increment(
         self,
         key: Bytes,
@@ -782,7 +764,6 @@ class AsyncClient(Core):
         return incremented(await self._txn(Txn(writes=[write]), timeout), write, with_expiry)
 
     @guarded
-    @explained
     async def touch(
         self,
         key: Bytes,
@@ -798,7 +779,6 @@ class AsyncClient(Core):
         return touched(await self._txn(touching(key, ttl, if_version), timeout))
 
     @guarded
-    @explained
     def watch(
         self,
         key: Bytes = OMITTED,
@@ -828,7 +808,6 @@ class AsyncClient(Core):
         return AsyncWatch(self, request, timeout)
 
     @guarded
-    @explained
     def lock(
         self, key: Bytes, *, ttl: Seconds = 10.0, value: Bytes = b"", timeout: Seconds | None = None
     ) -> Acquiring[AsyncLock]:
@@ -851,7 +830,6 @@ class AsyncClient(Core):
             return AsyncLock(lease, self._delete)
 
     @guarded
-    @explained
     async def try_lock(
         self, key: Bytes, *, ttl: Seconds = 10.0, value: Bytes = b"", timeout: Seconds | None = None
     ) -> AsyncLock | None:
@@ -963,7 +941,6 @@ class Connecting:  # asyncio only
             await self._client.close()
 
 
-@explained
 def connect(  # asyncio only
     endpoints: Endpoints,
     *,

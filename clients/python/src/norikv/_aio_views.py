@@ -8,8 +8,8 @@ from collections.abc import AsyncIterator, Callable, Coroutine, Generator, Itera
 from typing import Any, Literal, Protocol, overload
 
 from ._arguments import OMITTED, to_flag, to_key
-from ._options import explained
 from ._plans import Plan
+from ._public import public
 from ._requests import Pages, check_keys
 from ._rows import scan_request
 from ._snapshots import SnapshotView
@@ -30,19 +30,16 @@ class _Reader:
         self._client = client
         self._view = view
 
-    @explained
     async def get(self, key: Bytes, *, timeout: Seconds | None = None) -> Entry | None:
         """Reads a key. Returns ``None`` if it does not exist."""
         (entry,) = await self.get_many([key], timeout=timeout)
         return entry
 
-    @explained
     async def get_json(self, key: Bytes, default: Any = None, *, timeout: Seconds | None = None) -> Any:
         """Reads and parses a JSON value. Returns ``default`` if the key does not exist."""
         entry = await self.get(key, timeout=timeout)
         return default if entry is None else decode_json(entry.key, entry.value)
 
-    @explained
     async def get_many(self, keys: Iterable[Bytes], *, timeout: Seconds | None = None) -> list[Entry | None]:
         """Reads many keys, and returns their entries in the order of ``keys``."""
         return await self._client._drive(self._view.get([to_key(key) for key in check_keys(keys)], timeout))
@@ -92,7 +89,6 @@ class _Reader:
         timeout: Seconds | None = ...,
     ) -> AsyncIterator[Entry | KeyEntry]: ...
 
-    @explained
     def scan(
         self,
         *,
@@ -158,7 +154,6 @@ class _Reader:
         timeout: Seconds | None = ...,
     ) -> Page[Entry | KeyEntry]: ...
 
-    @explained
     async def page(
         self,
         *,
@@ -177,7 +172,6 @@ class _Reader:
         request = scan_request(prefix, start, start_after, end, reverse, keys_only, with_expiry)
         return await self._client._drive(self._view.pages(request, None, timeout).page(limit, cursor))
 
-    @explained
     async def count(
         self,
         *,
@@ -192,6 +186,7 @@ class _Reader:
         return await self._client._drive(self._view.pages(request, None, timeout).count())
 
 
+@public
 class AsyncSnapshot(_Reader):
     """All keys at one instant. It ends when it is closed or dropped, or a minute after its last read.
 
@@ -222,6 +217,7 @@ class Buffered:  # asyncio only
         return self._result
 
 
+@public
 class AsyncTransaction(_Reader, TxWrites[Buffered]):
     """The argument of a ``transact`` function. Writes are buffered until the function returns.
 
@@ -232,7 +228,6 @@ class AsyncTransaction(_Reader, TxWrites[Buffered]):
     _buffered = Buffered()
     _touched = Buffered(True)
 
-    @explained
     async def get(self, key: Bytes, *, with_expiry: bool = False, timeout: Seconds | None = None) -> Entry | None:
         """Reads a key. Only with ``with_expiry`` does the entry have ``expires_at``; a touch is then a conflict too."""
         if to_flag("with_expiry", with_expiry):

@@ -10,7 +10,6 @@ from ._json import encode
 from ._types import (
     Bytes,
     Consistency,
-    CounterEntry,
     Deletion,
     Entry,
     Seconds,
@@ -30,16 +29,10 @@ _YEAR_10000 = 253_402_300_800
 LEASE = 1
 LINEARIZABLE = 2
 _CONSISTENCIES = {"lease": LEASE, "linearizable": LINEARIZABLE, "stale": 3}
-"""None is 0, which a node of 0.7.0 takes for ``lease``."""
 STALE = _CONSISTENCIES["stale"]
 
 
-class _Omitted:
-    def __repr__(self) -> str:
-        return "<omitted>"
-
-
-OMITTED: Any = _Omitted()
+OMITTED: Any = sentinel("OMITTED")
 """The default of a condition or prefix. ``None`` cannot be, because a failed lookup yields it by accident."""
 
 
@@ -76,8 +69,6 @@ def to_key(given: Bytes) -> bytes:
 
 def to_json(key: Bytes, value: object) -> bytes:
     try:
-        if isinstance(value, (Entry, CounterEntry)):
-            raise ValueError("$ is an entry; pass its json(), or a counter's value")
         return encode(value)
     except (ValueError, RecursionError) as cause:
         message = f"The value has no JSON form, and was not written: {cause}"

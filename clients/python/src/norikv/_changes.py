@@ -1,13 +1,15 @@
 """The request of a watch, and the batches that it delivers."""
 
 from collections.abc import Iterable
+from dataclasses import dataclass
 from itertools import repeat
-from typing import Any, Literal, NamedTuple
+from typing import Any, Literal
 
 from ._arguments import OMITTED, missing, to_flag, to_key, to_list, to_prefix, to_seconds
 from ._errors import error
 from ._messages import WatchRequest
-from ._rows import read_expiry
+from ._public import public
+from ._rows import from_columns, read_expiry, to_versions
 from ._types import Bytes, Seconds, Version, decode_json, decode_text
 
 _RANGES_MAX = 1024
@@ -18,7 +20,9 @@ Kind = Literal["put", "delete", "touch"]
 _KINDS: dict[int, Kind] = {1: "put", 2: "delete", 3: "touch", 4: "delete"}
 
 
-class Change(NamedTuple):
+@public
+@dataclass(frozen=True, slots=True)
+class Change:
     """A change of one key."""
 
     kind: Kind
@@ -47,7 +51,9 @@ class Change(NamedTuple):
         return decode_json(self.key, self.value) if self.value else None
 
 
-class WatchBatch(NamedTuple):
+@public
+@dataclass(frozen=True, slots=True)
+class WatchBatch:
     """The next changes of a watch, possibly none."""
 
     changes: list[Change]
@@ -113,21 +119,19 @@ def read_batch(response: Any) -> WatchBatch:
     """Converts a ``WatchResponse``. Skips changes of unknown kinds."""
     # Iterating over a repeated field ends with an exception, which costs more than a slice.
     kinds, expiries_ms = response.kinds, response.expiries_ms[:]
-    columns = (kinds, response.keys[:], response.values[:], response.terms[:], response.indexes[:])
-    if set(map(len, columns)) != {len(expiries_ms or kinds)}:
+    keys, values, terms, indexes = response.keys[:], response.values[:], response.terms[:], response.indexes[:]
+    if set(map(len, (kinds, keys, values, terms, indexes))) != {len(expiries_ms or kinds)}:
         raise error("INTERNAL", "The node sent a watch response whose columns differ in length")
-    changes = [
-        Change(
-            _KINDS[kind],
-            key,
-            value if kind == 1 else None,
-            Version(int(term), int(index)),
-            read_expiry(expiry_ms),
-            kind == 4,
-        )
-        for kind, key, value, term, index, expiry_ms in zip(*columns, expiries_ms or repeat(0))
-        if kind in _KINDS
-    ]
+    changes = from_columns(
+        Change,
+        list(map(_KINDS.get, kinds)),
+        keys,
+        [value if kind == 1 else None for kind, value in zip(kinds, values)],
+        to_versions(map(int, terms), map(int, indexes)),
+        map(read_expiry, expiries_ms) if expiries_ms else repeat(None),
+        [kind == 4 for kind in kinds],
+    )
+    changes = [change for change in changes if change.kind]
     cursor, resume = response.cursor or None, response.resume or None
     status = response.synced, response.reset, response.unreachable_groups
     return WatchBatch(changes, cursor, *status, resume, response.whole)

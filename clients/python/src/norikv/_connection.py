@@ -2,7 +2,6 @@
 
 import contextlib
 import logging
-import re
 import threading
 from collections.abc import Iterator
 from functools import partial
@@ -25,9 +24,6 @@ _WATCH_CLUSTER = "/norikv.v1.Meta/WatchCluster"
 _HEALTH_CHECK = "/grpc.health.v1.Health/Check"
 
 _NOTICES = (("norikv-quorum-notices", "1"), ("norikv-size-notices", "1"), ("norikv-role-notices", "1"))
-
-_ALIVE = 1
-"""``NODE_STATE_ALIVE``."""
 
 _HANDSHAKE_TIMEOUT = 5.0
 _HANDSHAKE_TIMEOUT_MAX = 60.0
@@ -144,10 +140,7 @@ class Connection(threading.Thread):
                 return Ending(token.explain(failure), "UNAUTHENTICATED"), False
         try:
             channel = self._replace_channel()
-            view = _handshake(channel, metadata, self._handshake_timeout)
-            if (problem := _old_node_problem(view)) is not None:
-                return Ending(problem, "CLUSTER_MISMATCH"), False
-            cluster_id = view.cluster_id.hex()
+            cluster_id = _handshake(channel, metadata, self._handshake_timeout).cluster_id.hex()
             if self._dispatcher.identify(cluster_id):
                 return self._exchange(channel, cluster_id, metadata)
             reason = f"it belongs to cluster {cluster_id}, not {self._dispatcher.nodes.cluster_id}"
@@ -292,14 +285,6 @@ def _handshake(channel: Any, metadata: tuple[tuple[str, str], ...], timeout: flo
     if len(view.cluster_id) != 16:
         raise ValueError("the node reported no cluster ID")
     return view
-
-
-def _old_node_problem(view: Any) -> str | None:
-    """Describes a live member before 0.7.0, which would ignore options. No node of revision 4 serves beside one."""
-    for node in view.nodes if view.protocol_revision < 4 else ():
-        if node.state == _ALIVE and re.match(r"0\.[0-6]\.", node.version):
-            return f"{node.node_id} runs {node.version}; this client needs 0.7.0 or later. Upgrade the nodes first"
-    return None
 
 
 def _is_serving(probe: Any) -> bool | None:

@@ -17,7 +17,6 @@ from ._errors import error
 from ._foreign_errors import add_note, contextmanager
 from ._lease import Lease
 from ._operations import Call, Scope
-from ._options import explained
 from ._own_client import leaving
 from ._process import this_process
 from ._reruns import LatestConflict
@@ -67,7 +66,6 @@ class Core:
         """The ID of the client's cluster, or ``None`` while it is unknown."""
         return self._sessions.calls.dispatcher.nodes.cluster_id
 
-    @explained
     def outside(self) -> AbstractContextManager[None]:
         """Lets the function of ``transact`` or an update call its own client: ``with db.outside(): db.put(…)``.
 

@@ -3,6 +3,7 @@
 import re
 from collections.abc import Sequence
 
+from ._public import public
 from ._types import InvalidArgumentError as InvalidArgumentError
 from ._types import NoriError as NoriError
 from ._types import Version
@@ -88,6 +89,8 @@ _CLASSES = {
     "CONFLICT": ConflictError,
     "UNIMPLEMENTED": UnimplementedError,
 }
+for _class in (*_CLASSES.values(), OutageError):
+    public(_class)
 
 
 def error(

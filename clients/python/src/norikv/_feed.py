@@ -3,6 +3,7 @@
 import math
 from collections import deque
 from collections.abc import Generator
+from dataclasses import replace
 from typing import Any, NamedTuple
 
 from ._changes import WatchBatch, read_batch
@@ -114,7 +115,7 @@ class Feed(Task):
         try:
             is_outdated = self._is_outdated(self._batches[0])
             batch = self._batches.popleft().batch
-            return batch._replace(synced=False) if is_outdated else batch
+            return replace(batch, synced=False) if is_outdated else batch
         except IndexError:
             return None
         finally:
@@ -175,10 +176,7 @@ class Feed(Task):
                     yield math.inf
                 self._tried = []
                 continue
-            if failure.code == "COMPACTED" and self._request.cursor and self._last and self._last.cursor is None:
-                # A node of 0.7.0 refuses a `resume`.
-                self._request.cursor = ""
-            elif self._is_final(failure):
+            if self._is_final(failure):
                 raise copy_error(failure)
             if self._failures == 0:
                 self._interrupt()
@@ -258,17 +256,17 @@ class Feed(Task):
                 if trusted_at is not None and self.scheduler.clock() >= trusted_at:
                     trusted_at = None
                     if is_synced and self._last is not None:
-                        self._queue(self._last._replace(changes=[], synced=True))
+                        self._queue(replace(self._last, changes=[], synced=True))
                 yield lost_at if trusted_at is None else min(lost_at, trusted_at)
             message = WatchResponse.FromString(response)
             batch, no_quorum = read_batch(message), message.no_quorum
             if not self.is_read and batch.cursor:
                 # Writes may be acknowledged before the consumer takes this batch.
-                self._accept(batch._replace(synced=False), len(response))
+                self._accept(replace(batch, synced=False), len(response))
                 return None
             is_synced = batch.synced
             was_synced |= is_synced
-            self._accept(batch if trusted_at is None else batch._replace(synced=False), len(response))
+            self._accept(batch if trusted_at is None else replace(batch, synced=False), len(response))
             now = self.scheduler.clock()
             partial_since = min(partial_since, now) if batch.unreachable_groups and batch.cursor else math.inf
             if no_quorum or batch.synced:
@@ -316,11 +314,10 @@ class Feed(Task):
     def _interrupt(self) -> None:
         self._interruptions += 1
         if self._last is not None:
-            self._queue(self._last._replace(changes=[], synced=False))
+            self._queue(replace(self._last, changes=[], synced=False))
 
     def _queue(self, batch: WatchBatch, size: int = 0) -> None:
-        _, cursor, synced, _, unreachable_groups, resume, whole = batch
-        self._last = WatchBatch([], cursor, synced, False, unreachable_groups, resume, whole)
+        self._last = replace(batch, changes=[], reset=False)
         self._batches.append(_Queued(batch, self.scheduler.clock(), self._offset, self._interruptions))
         self._offset += size
         self.notify()

@@ -152,9 +152,6 @@ class Lease(Task):
                 return True
             if not self._waits:
                 return False
-            if not claimed.ticket:
-                # A cluster of 0.7.0 that is held at a low feature level has no queues.
-                yield from self.sleep(_CLAIM_DELAY_MAX)
 
     def _poll(self) -> Generator[float, None, Claimed]:
         """Claims the lock for as long as the response has the same ticket."""
@@ -214,10 +211,7 @@ class Lease(Task):
 
     def _leave(self) -> Steps:
         if self._waiter:
-            result = yield from self._send(self._claim(leave=True), self.scheduler.clock() + self._scope.timeout)
-            # To a cluster without queues, this is an ordinary claim.
-            if isinstance(result, Claimed) and result.token is not None:
-                self.token = result.token
+            yield from self._send(self._claim(leave=True), self.scheduler.clock() + self._scope.timeout)
 
     def _request(self, row: Row, hold: float = 0) -> Generator[float, None, Any]:
         """Returns the result of a row. A waiter retries through outages."""

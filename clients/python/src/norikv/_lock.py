@@ -12,6 +12,7 @@ from ._errors import ConditionError, NoriError
 from ._foreign_errors import contextmanager
 from ._lease import Lease
 from ._process import this_process
+from ._public import public
 from ._transactions import Check
 from ._waiting import wait, wait_async
 
@@ -91,6 +92,7 @@ class _Holder:
             _log.warning("A NoriKV lock may stay blocked until its TTL ends: %s", failure)
 
 
+@public
 class Lock(_Holder):
     """A held lock, which the client renews until it is released or lost. Leaving ``with`` releases it."""
 
@@ -115,6 +117,7 @@ class Lock(_Holder):
         self._release(is_quiet=True)
 
 
+@public
 class AsyncLock(_Holder):
     """A held lock, which the client renews until it is released or lost. Leaving ``async with`` releases it."""
 

@@ -22,6 +22,7 @@ _pool.AddSerializedFile(_status.SerializeToString())
 # ScanResponse again, with its entries as one message. A parser merges the occurrences of a singular message field, so
 # it collects each field of the entries in a column, and Python needs no wrapper object for each entry and version.
 _columns = descriptor_pb2.FileDescriptorProto(name="columns.proto", package="norikv.columns")
+_columns.dependency.extend(("norikv/v1/kv.proto", "norikv/v1/types.proto"))
 _field = _columns.message_type.add(name="Versions").field
 _field.add(name="terms", number=1, type="TYPE_UINT64", label="LABEL_REPEATED")
 _field.add(name="indexes", number=2, type="TYPE_UINT64", label="LABEL_REPEATED")
@@ -30,8 +31,9 @@ _field.add(name="keys", number=1, type="TYPE_BYTES", label="LABEL_REPEATED")
 _field.add(name="values", number=2, type="TYPE_BYTES", label="LABEL_REPEATED")
 _field.add(name="versions", number=3, type="TYPE_MESSAGE", type_name=".norikv.columns.Versions", label="LABEL_OPTIONAL")
 _field.add(name="expiries_ms", number=4, type="TYPE_UINT64", label="LABEL_REPEATED")
-_field = _columns.message_type.add(name="ScanResponse").field
-_field.add(name="entries", number=1, type="TYPE_MESSAGE", type_name=".norikv.columns.Entries", label="LABEL_OPTIONAL")
+_response = _columns.message_type.add()
+_pool.FindMessageTypeByName("norikv.v1.ScanResponse").CopyToProto(_response)
+_response.field[0].type_name, _response.field[0].label = ".norikv.columns.Entries", "LABEL_OPTIONAL"
 _pool.AddSerializedFile(_columns.SerializeToString())
 
 

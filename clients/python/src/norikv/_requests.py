@@ -110,9 +110,7 @@ class Pages:
             onward = encode_cursor(prefix, reverse, Position(is_backward, found[limit - 1].key))
         if key is not None:
             back = encode_cursor(prefix, reverse, Position(not is_backward, found[0].key if found else None))
-        page = Page(found[:limit][::-1], back) if is_backward else Page(found[:limit], onward)
-        page.previous = onward if is_backward else back
-        return page
+        return Page(found[:limit][::-1], back, onward) if is_backward else Page(found[:limit], onward, back)
 
     def _fetch(self) -> Plan[ScanPage]:
         return send(Scan(self._request), self._scope.renewed())

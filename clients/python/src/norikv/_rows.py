@@ -1,5 +1,6 @@
 """The rows of a frame. Each is validated and encoded on creation, so that invalid arguments fail at the call site."""
 
+from collections import deque
 from collections.abc import Iterable
 from itertools import repeat
 from typing import Any, Protocol, cast
@@ -23,7 +24,7 @@ from ._arguments import (
 )
 from ._errors import InvalidArgumentError, NoriError, error
 from ._messages import ScanColumns, ScanRequest, ScanResponse
-from ._options import explained
+from ._public import public
 from ._types import INTEGER_MAX, Bytes, Consistency, Deletion, Entry, KeyEntry, Seconds, UnixTime, Version, VersionLike
 
 
@@ -78,14 +79,7 @@ def read_expiry(expiry_ms: float) -> float | None:
 
 def read_entry(key: bytes, message: Any) -> Entry:
     """Converts a ``GetResponse`` or a ``ScanEntry``."""
-    return _entry(key, message.value, read_version(message.version), message.expires_at_ms)
-
-
-def _entry(key: bytes, value: bytes, version: Version, expiry_ms: float) -> Entry:
-    entry = Entry(key, value, version)
-    if expiry_ms:
-        entry.expires_at = read_expiry(expiry_ms)
-    return entry
+    return Entry(key, message.value, read_version(message.version), read_expiry(message.expires_at_ms))
 
 
 def _suits_follower(consistency: int, max_staleness_ms: int) -> bool:
@@ -116,9 +110,10 @@ class Get:
         return [self.key]
 
     def read(self, found: bool, value: bytes, version: Version, expiry_ms: float) -> Entry | None:
-        return _entry(self.key, value, version, expiry_ms) if found else None
+        return Entry(self.key, value, version, read_expiry(expiry_ms)) if found else None
 
 
+@public
 class Put:
     """A put in a batch or transaction. The arguments are those of the client's ``put``."""
 
@@ -126,7 +121,6 @@ class Put:
     writes = True
     has_value = False
 
-    @explained
     def __init__(
         self,
         key: Bytes,
@@ -180,12 +174,12 @@ class Put:
         return version
 
 
+@public
 class PutJson(Put):
     """A put in a batch or transaction that stores its value as JSON, as the client's ``put_json`` does."""
 
     __slots__ = ()
 
-    @explained
     def __init__(
         self,
         key: Bytes,
@@ -203,6 +197,7 @@ class PutJson(Put):
         )
 
 
+@public
 class Delete:
     """A delete in a batch or transaction. The arguments are those of the client's ``delete``."""
 
@@ -210,7 +205,6 @@ class Delete:
     writes = True
     has_value = False
 
-    @explained
     def __init__(self, key: Bytes, *, if_version: VersionLike = OMITTED) -> None:
         self.key = to_key(key)
         self.if_version = to_version(if_version)
@@ -261,8 +255,8 @@ class Scan:
         return []
 
     def read(self, _found: bool, value: bytes, _version: Version, _expiry_ms: float) -> ScanPage | NoriError:
-        response = ScanResponse.FromString(value)
-        page = ScanPage(self._entries(response, ScanColumns.FromString(value).entries))
+        response = ScanColumns.FromString(value)
+        page = ScanPage(self._entries(response.entries, value))
         page.key_count = response.count + len(page)
         page.next_token = response.next_token
         if response.HasField("covered"):
@@ -270,21 +264,30 @@ class Scan:
             page.view = response.view
         return page
 
-    def _entries(self, response: Any, columns: Any) -> Iterable[Entry | KeyEntry]:
-        """Zips the columns, which runs no Python code for an entry. A field that some entry omits misaligns them."""
-        keys, values, versions = columns.keys, columns.values, columns.versions
-        if self.keys_only:
-            if columns.expiries_ms:
-                return (KeyEntry(entry.key, read_expiry(entry.expires_at_ms)) for entry in response.entries)
-            return _tuples(KeyEntry, keys[:], repeat(None))
-        is_aligned = len(response.entries) == len(keys) == len(values) == len(versions.terms) == len(versions.indexes)
+    def _entries(self, columns: Any, response: bytes) -> Iterable[Entry | KeyEntry]:
+        """Uses the columns, unless a field that some entry omits has misaligned them."""
+        keys, values, versions = columns.keys[:], columns.values, columns.versions
+        is_aligned = self.keys_only or len(keys) == len(values) == len(versions.terms) == len(versions.indexes)
         if columns.expiries_ms or not is_aligned:
-            return (read_entry(entry.key, entry) for entry in response.entries)
-        return _tuples(Entry, keys[:], values[:], _tuples(Version, versions.terms[:], versions.indexes[:]))
+            entries = ScanResponse.FromString(response).entries
+            if self.keys_only:
+                return (KeyEntry(entry.key, read_expiry(entry.expires_at_ms)) for entry in entries)
+            return (read_entry(entry.key, entry) for entry in entries)
+        if self.keys_only:
+            return from_columns(KeyEntry, keys, repeat(None))
+        return from_columns(Entry, keys, values[:], to_versions(versions.terms[:], versions.indexes[:]), repeat(None))
 
 
-def _tuples(kind: type[Any], *columns: Iterable[Any]) -> Iterable[Any]:
-    return map(tuple.__new__, repeat(kind), zip(*columns))
+def to_versions(terms: Iterable[int], indexes: Iterable[int]) -> Iterable[Version]:
+    return map(tuple.__new__, repeat(Version), zip(terms, indexes))
+
+
+def from_columns(kind: Any, first: list[Any], *others: Iterable[Any]) -> list[Any]:
+    """Creates instances of a dataclass with slots from one column per field. It runs no Python code for an instance."""
+    instances = list(map(object.__new__, repeat(kind, len(first))))
+    for name, column in zip(kind.__slots__, (first, *others), strict=True):
+        deque(map(getattr(kind, name).__set__, instances, column, strict=False), maxlen=0)
+    return instances
 
 
 def scan_request(

@@ -18,10 +18,10 @@ from ._engine import join
 from ._instant_reads import client_pages, get_at_one_instant, shows_one_instant
 from ._lock import Lock
 from ._operations import Call
-from ._options import explained
 from ._own_client import guarded
 from ._plans import Plan, Until
 from ._prefix_delete import PrefixDelete, prefix_to_delete, range_to_delete
+from ._public import public
 from ._requests import Pages, Update, check_atomic, check_batch, check_keys, check_results
 from ._rows import Delete, Get, Put, PutJson, Row, scan_request
 from ._snapshots import open_snapshot
@@ -52,6 +52,7 @@ from ._waiting import deadline_after, wait
 from ._watch import Watch
 
 
+@public
 class Client(Core):
     """A thread-safe client for one cluster: ``with norikv.Client("127.0.0.1:7447") as db``.
 
@@ -75,7 +76,6 @@ class Client(Core):
     :raises UnavailableError: no node was reachable within ``connect_timeout``, or no certificate was accepted
     """
 
-    @explained
     def __init__(
         self,
         endpoints: Endpoints,
@@ -109,7 +109,6 @@ class Client(Core):
             raise
 
     @guarded
-    @explained
     def get(
         self,
         key: Bytes,
@@ -123,7 +122,6 @@ class Client(Core):
         return found
 
     @guarded
-    @explained
     def get_json(
         self,
         key: Bytes,
@@ -138,7 +136,6 @@ class Client(Core):
         return default if entry is None else decode_json(entry.key, entry.value)
 
     @guarded
-    @explained
     def get_many(
         self,
         keys: Iterable[Bytes],
@@ -158,7 +155,6 @@ class Client(Core):
         return self._each([Get(key, consistency, max_staleness) for key in given], timeout)
 
     @guarded
-    @explained
     def put(
         self,
         key: Bytes,
@@ -194,7 +190,6 @@ class Client(Core):
         return version
 
     @guarded
-    @explained
     def put_json(
         self,
         key: Bytes,
@@ -254,7 +249,6 @@ class Client(Core):
     ) -> Entry | None: ...
 
     @guarded
-    @explained
     def update(
         self,
         key: Bytes,
@@ -283,7 +277,6 @@ class Client(Core):
         return self._update(update, function)
 
     @guarded
-    @explained
     def update_json(
         self,
         key: Bytes,
@@ -320,7 +313,6 @@ class Client(Core):
                 return update.entry
 
     @guarded
-    @explained
     def delete(self, key: Bytes, *, if_version: VersionLike = OMITTED, timeout: Seconds | None = None) -> Deletion:
         """Deletes a key. The result is truthy if the key existed. Raises the same errors as :meth:`put`."""
         return self._delete(key, if_version, timeout)
@@ -330,7 +322,6 @@ class Client(Core):
         return deletion
 
     @guarded
-    @explained
     def delete_prefix(self, prefix: Bytes, *, all: bool = False, timeout: Seconds | None = None) -> int:
         """Deletes the keys with a prefix, and returns how many it has deleted. The empty prefix needs ``all=True``.
 
@@ -341,7 +332,6 @@ class Client(Core):
         return self._delete_keys("delete_prefix", prefix_to_delete(prefix, all), timeout)
 
     @guarded
-    @explained
     def delete_range(
         self,
         *,
@@ -363,7 +353,6 @@ class Client(Core):
         return deletion.deleted
 
     @guarded
-    @explained
     def batch(
         self, operations: Iterable[Put | Delete], *, atomic: bool = True, timeout: Seconds | None = None
     ) -> list[Written]:
@@ -437,7 +426,6 @@ class Client(Core):
     ) -> Iterator[Entry | KeyEntry]: ...
 
     @guarded
-    @explained
     def scan(
         self,
         *,
@@ -526,7 +514,6 @@ class Client(Core):
     ) -> Page[Entry | KeyEntry]: ...
 
     @guarded
-    @explained
     def page(
         self,
         *,
@@ -559,7 +546,6 @@ class Client(Core):
         )
 
     @guarded
-    @explained
     def count(
         self,
         *,
@@ -586,7 +572,6 @@ class Client(Core):
                 yield from pages.entries(page)
 
     @guarded
-    @explained
     def snapshot(
         self,
         *,
@@ -639,7 +624,6 @@ class Client(Core):
     ) -> Result | Committed[Result]: ...
 
     @guarded
-    @explained
     def transact(
         self,
         function: Callable[[Transaction], Any],
@@ -675,7 +659,6 @@ class Client(Core):
                 return transact.result(run, result)
 
     @guarded
-    @explained
     def txn(
         self,
         *,
@@ -731,7 +714,6 @@ class Client(Core):
     ) -> int | CounterEntry: ...
 
     @guarded
-    @explained
     def increment(
         self,
         key: Bytes,
@@ -754,7 +736,6 @@ class Client(Core):
         return incremented(self._txn(Txn(writes=[write]), timeout), write, with_expiry)
 
     @guarded
-    @explained
     def touch(
         self,
         key: Bytes,
@@ -770,7 +751,6 @@ class Client(Core):
         return touched(self._txn(touching(key, ttl, if_version), timeout))
 
     @guarded
-    @explained
     def watch(
         self,
         key: Bytes = OMITTED,
@@ -800,7 +780,6 @@ class Client(Core):
         return Watch(self, request, timeout)
 
     @guarded
-    @explained
     def lock(self, key: Bytes, *, ttl: Seconds = 10.0, value: Bytes = b"", timeout: Seconds | None = None) -> Lock:
         """Waits for a lock: ``with db.lock("{report}:lock") as lock``. Protect writes with ``lock.check``.
 
@@ -820,7 +799,6 @@ class Client(Core):
             return Lock(lease, self._delete)
 
     @guarded
-    @explained
     def try_lock(
         self, key: Bytes, *, ttl: Seconds = 10.0, value: Bytes = b"", timeout: Seconds | None = None
     ) -> Lock | None:

@@ -5,8 +5,8 @@ from collections.abc import Callable, Iterable, Iterator
 from typing import Any, Literal, Protocol, overload
 
 from ._arguments import OMITTED, to_flag, to_key
-from ._options import explained
 from ._plans import Plan
+from ._public import public
 from ._requests import Pages, check_keys
 from ._rows import scan_request
 from ._snapshots import SnapshotView
@@ -27,19 +27,16 @@ class _Reader:
         self._client = client
         self._view = view
 
-    @explained
     def get(self, key: Bytes, *, timeout: Seconds | None = None) -> Entry | None:
         """Reads a key. Returns ``None`` if it does not exist."""
         (entry,) = self.get_many([key], timeout=timeout)
         return entry
 
-    @explained
     def get_json(self, key: Bytes, default: Any = None, *, timeout: Seconds | None = None) -> Any:
         """Reads and parses a JSON value. Returns ``default`` if the key does not exist."""
         entry = self.get(key, timeout=timeout)
         return default if entry is None else decode_json(entry.key, entry.value)
 
-    @explained
     def get_many(self, keys: Iterable[Bytes], *, timeout: Seconds | None = None) -> list[Entry | None]:
         """Reads many keys, and returns their entries in the order of ``keys``."""
         return self._client._drive(self._view.get([to_key(key) for key in check_keys(keys)], timeout))
@@ -89,7 +86,6 @@ class _Reader:
         timeout: Seconds | None = ...,
     ) -> Iterator[Entry | KeyEntry]: ...
 
-    @explained
     def scan(
         self,
         *,
@@ -155,7 +151,6 @@ class _Reader:
         timeout: Seconds | None = ...,
     ) -> Page[Entry | KeyEntry]: ...
 
-    @explained
     def page(
         self,
         *,
@@ -174,7 +169,6 @@ class _Reader:
         request = scan_request(prefix, start, start_after, end, reverse, keys_only, with_expiry)
         return self._client._drive(self._view.pages(request, None, timeout).page(limit, cursor))
 
-    @explained
     def count(
         self,
         *,
@@ -189,6 +183,7 @@ class _Reader:
         return self._client._drive(self._view.pages(request, None, timeout).count())
 
 
+@public
 class Snapshot(_Reader):
     """All keys at one instant. It ends when it is closed or dropped, or a minute after its last read.
 
@@ -208,6 +203,7 @@ class Snapshot(_Reader):
         self.close()
 
 
+@public
 class Transaction(_Reader, TxWrites[None]):
     """The argument of a ``transact`` function. Writes are buffered until the function returns.
 
@@ -218,7 +214,6 @@ class Transaction(_Reader, TxWrites[None]):
     _buffered = None
     _touched = True  # type: ignore[assignment]
 
-    @explained
     def get(self, key: Bytes, *, with_expiry: bool = False, timeout: Seconds | None = None) -> Entry | None:
         """Reads a key. Only with ``with_expiry`` does the entry have ``expires_at``; a touch is then a conflict too."""
         if to_flag("with_expiry", with_expiry):

@@ -9,7 +9,7 @@ from dataclasses import dataclass
 from ._credentials import CredentialFile, Unusable, decode, parse_ca
 from ._endpoints import split_address
 from ._errors import error
-from ._options import explained
+from ._public import public
 
 _PROBE_TIMEOUT = 2.0
 # OpenSSL's X509_V_ERR_CERT_NOT_YET_VALID and CERT_HAS_EXPIRED, and HOSTNAME_MISMATCH and IP_ADDRESS_MISMATCH.
@@ -17,6 +17,7 @@ _OUTSIDE_VALIDITY = (9, 10)
 _MISNAMED = (62, 64)
 
 
+@public
 @dataclass(frozen=True)
 class Tls:
     """TLS settings: ``norikv.Client("db1", tls=norikv.Tls(ca_file="certs/ca.crt"))``.
@@ -30,9 +31,6 @@ class Tls:
     """The same as PEM text."""
     server_name: str | None = None
     """The name that the nodes' certificates must contain. By default, the host of each endpoint."""
-
-
-Tls.__init__ = explained(Tls.__init__)  # type: ignore[method-assign]
 
 
 class Trust:

@@ -7,6 +7,7 @@ import random
 import threading
 from collections.abc import Callable, Iterable, Iterator
 from concurrent.futures import Future
+from dataclasses import replace
 from types import AsyncGeneratorType, CoroutineType, GeneratorType
 from typing import Any, cast
 
@@ -273,9 +274,7 @@ class Run(Notifier):
         pages = self.pages(ScanRequest(start=key, end=key, end_inclusive=True, with_expiry=True), 1, timeout)
         while (page := (yield from pages.next())) is not None:
             for found in cast(list[Entry], page):
-                entry = found._replace(version=cast(Version, None)) if found.version == UNCOMMITTED else found
-                entry.expires_at = found.expires_at
-                return entry
+                return replace(found, version=cast(Version, None)) if found.version == UNCOMMITTED else found
         return None
 
     def pages(self, request: Any, limit: int | None, timeout: Seconds | None) -> Pages:

@@ -2,13 +2,14 @@
 
 import math
 from collections.abc import Iterable
-from typing import Any, Literal, NamedTuple, cast
+from dataclasses import dataclass
+from typing import Any, Literal, NamedTuple
 
 from ._arguments import BATCH_BYTES_MAX, OMITTED, to_condition, to_int64, to_key, to_list, to_ms, to_version
 from ._clock import wall_time
 from ._errors import NoriError, error
 from ._messages import TxnRequest, TxnResponse
-from ._options import explained
+from ._public import public
 from ._rows import Columns, Delete, Put, read_entry, read_expiry, read_version
 from ._types import INTEGER_MAX, Bytes, CounterEntry, Entry, Seconds, Version, VersionLike
 
@@ -19,12 +20,12 @@ Reason = Literal["check", "bounds", "absent"]
 _REASONS: dict[int, Reason] = {1: "check", 2: "bounds", 3: "absent"}
 
 
+@public
 class Check:
     """A condition of a transaction: the key has ``version``, is ``absent``, or is ``present``. Pass exactly one."""
 
     __slots__ = ("absent", "key", "present", "version")
 
-    @explained
     def __init__(
         self, key: Bytes, *, version: VersionLike = OMITTED, absent: bool = False, present: bool = False
     ) -> None:
@@ -41,12 +42,12 @@ def check_of(key: bytes, version: Version | None) -> Check:
     return Check(key, absent=True) if version is None else Check(key, version=version)
 
 
+@public
 class Increment:
     """An increment in a transaction. The arguments are those of the client's ``increment``."""
 
     __slots__ = ("by", "key", "max", "min", "ttl_ms")
 
-    @explained
     def __init__(
         self,
         key: Bytes,
@@ -65,12 +66,12 @@ class Increment:
         self.ttl_ms = to_ms("ttl", ttl, INTEGER_MAX)
 
 
+@public
 class Touch:
     """Replaces the expiry of an existing key in a transaction. With ``ttl=None`` the key no longer expires."""
 
     __slots__ = ("key", "ttl_ms")
 
-    @explained
     def __init__(self, key: Bytes, *, ttl: Seconds | None) -> None:
         self.key = to_key(key)
         self.ttl_ms = to_ms("ttl", ttl, INTEGER_MAX)
@@ -79,7 +80,9 @@ class Touch:
 Write = Put | Delete | Increment | Touch
 
 
-class WriteResult(NamedTuple):
+@public
+@dataclass(frozen=True, slots=True)
+class WriteResult:
     """The result of one write of a transaction."""
 
     version: Version
@@ -91,23 +94,24 @@ class WriteResult(NamedTuple):
     """When the key now expires, in Unix seconds of cluster time."""
 
 
-class _RejectionFields(NamedTuple):
+@public
+@dataclass(frozen=True, slots=True)
+class Rejection:
+    """The first condition of a transaction that did not hold."""
+
     reason: Reason
-    index: int  # type: ignore[assignment]  # shadows tuple.index, which is not needed here
+    index: int
     """A position in ``checks`` if the reason is ``check``, and otherwise in ``writes``."""
     key: bytes
     current: Version | None
     """The key's version. ``None`` if the key does not exist."""
-
-
-class Rejection(_RejectionFields):
-    """The first condition of a transaction that did not hold. It unpacks as reason, index, key and current."""
-
-    expires_at = cast("float | None", None)
+    expires_at: float | None = None
     """For the reason ``bounds``: when the counter expires, in Unix seconds of cluster time."""
 
 
-class TxnResult(NamedTuple):
+@public
+@dataclass(frozen=True, slots=True)
+class TxnResult:
     """The result of a transaction. It is truthy if the transaction was committed."""
 
     reads: list[Entry | None]
@@ -179,10 +183,8 @@ class Txn:
             reason = _REASONS[failure.reason]
             key = (self._checked if reason == "check" else list(self.written))[failure.index]
             current = read_version(failure.current) if failure.HasField("current") else None
-            rejection = Rejection(reason, failure.index, key, current)
-            if reason == "bounds":
-                rejection.expires_at = read_expiry(failure.expires_at_ms)
-            return TxnResult([], [], rejection)
+            expires_at = read_expiry(failure.expires_at_ms) if reason == "bounds" else None
+            return TxnResult([], [], Rejection(reason, failure.index, key, current, expires_at))
         reads = [read_entry(key, read) if read.found else None for key, read in zip(self.read_keys, response.reads)]
         writes = [
             WriteResult(
@@ -255,8 +257,8 @@ def incremented(result: TxnResult, increment: Increment, with_expiry: bool) -> i
         given = ", ".join(f"{name}={bound}" for name, bound in bounds if bound is not None)
         message = f"Adding {increment.by} would put the counter outside its bounds ({given}). Nothing was written"
         raise out_of_range(message, increment.key, result.failed.current, result.failed.expires_at)
-    version, _, value, expires_at = result.writes[0]
-    return CounterEntry(value or 0, version, expires_at) if with_expiry else value or 0
+    written = result.writes[0]
+    return CounterEntry(written.value or 0, written.version, written.expires_at) if with_expiry else written.value or 0
 
 
 def touching(key: Bytes, ttl: Seconds | None, if_version: VersionLike) -> Txn:

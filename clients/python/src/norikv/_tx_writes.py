@@ -6,7 +6,6 @@ from typing import cast
 from ._arguments import OMITTED, to_json
 from ._errors import InvalidArgumentError
 from ._increment_result import AwaitableIncrementResult, IncrementResult, refuse_if_caused
-from ._options import explained
 from ._rows import Delete, Put
 from ._transact import Run
 from ._transactions import Check, Increment, Touch, Write
@@ -20,7 +19,6 @@ class TxWrites[Result]:
     _touched: Result
     """The commit fails unless a touched key exists. So code that tests the result, as for the client, gets true."""
 
-    @explained
     def put(
         self,
         key: Bytes,
@@ -40,7 +38,6 @@ class TxWrites[Result]:
             refuse_if_caused(self._view, raised)
             raise
 
-    @explained
     def put_json(
         self,
         key: Bytes,
@@ -57,12 +54,10 @@ class TxWrites[Result]:
             refuse_if_caused(self._view, raised)
             raise
 
-    @explained
     def delete(self, key: Bytes) -> Result:
         """Deletes a key at the commit."""
         return self._write(Delete(key))
 
-    @explained
     def increment(
         self,
         key: Bytes,
@@ -82,13 +77,11 @@ class TxWrites[Result]:
         kind = IncrementResult if buffered is None else AwaitableIncrementResult
         return cast(Result, kind(self._view, buffered))
 
-    @explained
     def touch(self, key: Bytes, *, ttl: Seconds | None) -> Result:
         """Replaces a key's expiry. If the key does not exist, ``transact`` raises ``ConditionError``."""
         self._write(Touch(key, ttl=ttl))
         return self._touched
 
-    @explained
     def check(self, check: Check) -> Result:
         """Adds a condition, such as ``lock.check``. If it does not hold, ``transact`` raises ``ConditionError``.
 

@@ -6,11 +6,13 @@ Two exceptions are defined here and exported by ``_errors``: errors carry versio
 import enum
 import re
 from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass, field
 from datetime import datetime, timedelta
 from json import JSONDecodeError
-from typing import Any, Literal, NamedTuple, cast
+from typing import Any, Literal, NamedTuple
 
 from ._json import decode
+from ._public import public
 
 INTEGER_MAX = 2**53 - 1
 
@@ -46,6 +48,7 @@ class ReadOnlyBound(str):
     __slots__ = ()
 
 
+@public
 class Version(NamedTuple):
     """The version of a key. Pass it unchanged as ``if_version``. A later write to the key has a greater version."""
 
@@ -101,17 +104,16 @@ def decode_json(key: bytes, value: bytes) -> Any:
     raise InvalidArgumentError("INVALID_ARGUMENT", f"The value is not valid JSON{where}; read it as bytes", key=key)
 
 
-class _EntryFields(NamedTuple):
+@public
+@dataclass(frozen=True, slots=True)
+class Entry:
+    """A key with its value and version."""
+
     key: bytes
     value: bytes
     version: Version
-
-
-class Entry(_EntryFields):
-    """A key with its value and version. It unpacks and compares as a tuple of these three."""
-
-    # Without an annotation, because serializers take the type hints of a named tuple for its fields.
-    expires_at = cast("float | None", None)
+    # A get and a scan of the same write give equal entries.
+    expires_at: float | None = field(default=None, compare=False)
     """When the key expires, in Unix seconds of cluster time. A scan sets it only with ``with_expiry``."""
 
     @property
@@ -129,7 +131,9 @@ class Entry(_EntryFields):
         return decode_json(self.key, self.value) if self.value else None
 
 
-class KeyEntry(NamedTuple):
+@public
+@dataclass(frozen=True, slots=True)
+class KeyEntry:
     """An entry of a scan with ``keys_only``. It has no value and no version."""
 
     key: bytes
@@ -142,6 +146,7 @@ class KeyEntry(NamedTuple):
         return decode_text(self.key, self.key)
 
 
+@public
 class Versions(Mapping[Bytes, Version]):
     """The version of each key that a transaction has written. Iteration yields bytes; a lookup also takes ``str``."""
 
@@ -161,28 +166,33 @@ class Versions(Mapping[Bytes, Version]):
         return repr(self._versions)
 
 
-class Committed[Item](NamedTuple):
+@public
+@dataclass(frozen=True, slots=True)
+class Committed[Item]:
     """The result of ``transact`` with ``with_versions``: that of the function, and the versions of its writes."""
 
     result: Item
     versions: Versions
 
 
-class _PageFields[Item](NamedTuple):
+@public
+@dataclass(frozen=True, slots=True)
+class Page[Item]:
+    """The result of ``page``. It unpacks as ``entries, cursor``. Its cursors are URL-safe, and ``None`` at the ends."""
+
     entries: list[Item]
     cursor: str | None
-
-
-class Page[Item](_PageFields[Item]):
-    """The result of ``page``. It unpacks as its entries and ``cursor``.
-
-    ``cursor`` selects the next page, and ``previous`` the one before. They are URL-safe, and ``None`` at the ends.
-    """
-
+    """Selects the next page."""
     previous: str | None = None
+    """Selects the page before this one."""
+
+    def __iter__(self) -> Iterator[Any]:
+        return iter((self.entries, self.cursor))
 
 
-class CounterEntry(NamedTuple):
+@public
+@dataclass(frozen=True, slots=True)
+class CounterEntry:
     """The result of an increment with ``with_expiry``."""
 
     value: int
@@ -191,6 +201,7 @@ class CounterEntry(NamedTuple):
     """When the counter expires, in Unix seconds of cluster time."""
 
 
+@public
 class UpdateAction(enum.Enum):
     """What the function of an update may return instead of a value."""
 
@@ -202,7 +213,9 @@ DELETE = UpdateAction.DELETE
 KEEP = UpdateAction.KEEP
 
 
-class Deletion(NamedTuple):
+@public
+@dataclass(frozen=True, slots=True)
+class Deletion:
     """The result of a delete. It is truthy if the key existed."""
 
     deleted: bool
@@ -217,6 +230,7 @@ Written = Version | Deletion
 """The result of one write in a batch: a ``Version`` for a ``Put``, a ``Deletion`` for a ``Delete``."""
 
 
+@public
 class NoriError(Exception):
     """The base class of all operation failures. An argument of the wrong type raises ``TypeError`` instead."""
 
@@ -262,5 +276,6 @@ class NoriError(Exception):
         return f"{self.code}: {self.message}"
 
 
+@public
 class InvalidArgumentError(NoriError, ValueError):
     """``INVALID_ARGUMENT``: the request is invalid, and retrying cannot help."""

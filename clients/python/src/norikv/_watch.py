@@ -10,8 +10,8 @@ from ._core import Core
 from ._engine import Engine
 from ._errors import error
 from ._feed import Feed
-from ._options import explained
 from ._process import this_process
+from ._public import public
 from ._types import Seconds
 from ._waiting import poll_deadline, wait, wait_async
 
@@ -53,6 +53,7 @@ class _Consumer:
         return self._feed
 
 
+@public
 class Watch(_Consumer):
     """An iterator over the batches of a watch. Entering ``with`` waits until the watch has started."""
 
@@ -71,7 +72,6 @@ class Watch(_Consumer):
             raise StopIteration
         return batch
 
-    @explained
     def poll(self, timeout: Seconds) -> WatchBatch | None:
         """Returns the next batch, or ``None`` if there is none within ``timeout`` or the watch is closed."""
         return self._next(poll_deadline(timeout))
@@ -101,6 +101,7 @@ class Watch(_Consumer):
         self._close()
 
 
+@public
 class AsyncWatch(_Consumer):
     """An iterator over the batches of a watch. Entering ``async with`` waits until the watch has started.
 
@@ -128,7 +129,6 @@ class AsyncWatch(_Consumer):
             raise StopAsyncIteration
         return batch
 
-    @explained
     async def poll(self, timeout: Seconds) -> WatchBatch | None:
         """Returns the next batch, or ``None`` if there is none within ``timeout`` or the watch is closed."""
         return await self._next(poll_deadline(timeout))

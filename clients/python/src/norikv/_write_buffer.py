@@ -2,6 +2,7 @@
 
 import copy
 import re
+from dataclasses import replace
 from typing import Any, cast
 
 from ._clock import wall_time
@@ -143,9 +144,9 @@ class Overlay:
             expires_at = self._now + write.ttl_ms / 1000 if write.ttl_ms and self._request.with_expiry else None
         if self._request.keys_only:
             return KeyEntry(write.key, expires_at)
-        entry = Entry(write.key, write.value, UNCOMMITTED) if isinstance(write, Put) else cast(Entry, stored)
-        entry.expires_at = expires_at
-        return entry
+        if isinstance(write, Put):
+            return Entry(write.key, write.value, UNCOMMITTED, expires_at)
+        return replace(cast(Entry, stored), expires_at=expires_at)
 
 
 def is_in_scan(request: Any, key: bytes) -> bool:

@@ -49,9 +49,16 @@
     </dependency>
     <!-- Also a transitive dependency of gRPC. -->
     <dependency><groupId>org.jspecify</groupId><artifactId>jspecify</artifactId><version>1.0.1</version></dependency>
+    <dependency>
+      <groupId>org.junit.jupiter</groupId>
+      <artifactId>junit-jupiter</artifactId>
+      <version>6.1.3</version>
+      <scope>test</scope>
+    </dependency>
   </dependencies>
 
   <build>
+    <testSourceDirectory>test</testSourceDirectory>
     <plugins>
       <plugin>
         <groupId>org.apache.maven.plugins</groupId>
@@ -88,13 +95,52 @@
         <groupId>org.apache.maven.plugins</groupId>
         <artifactId>maven-compiler-plugin</artifactId>
         <version>3.16.0</version>
+        <configuration><compilerArgs><arg>-Xlint:all</arg></compilerArgs></configuration>
+        <executions>
+          <execution>
+            <id>default-compile</id>
+            <configuration>
+              <compilerArgs>
+                <!-- The generated messages fail the serial check. -->
+                <arg>-Xlint:all,-serial</arg>
+                <arg>-Xdoclint:all/protected</arg>
+                <arg>-Xdoclint/package:io.github.norikv</arg>
+              </compilerArgs>
+            </configuration>
+          </execution>
+        </executions>
+      </plugin>
+      <plugin>
+        <groupId>org.apache.maven.plugins</groupId>
+        <artifactId>maven-surefire-plugin</artifactId>
+        <version>3.6.1</version>
         <configuration>
-          <compilerArgs>
-            <!-- The generated messages fail the serial check. -->
-            <arg>-Xlint:all,-serial</arg>
-            <arg>-Xdoclint:all/protected</arg>
-            <arg>-Xdoclint/package:io.github.norikv</arg>
-          </compilerArgs>
+          <argLine>
+            -XX:TieredStopAtLevel=1 -XX:+UseSerialGC --enable-native-access=ALL-UNNAMED -Djdk.net.hosts.file=test/hosts
+          </argLine>
+          <excludedEnvironmentVariables>NORIKV_CERTS_DIR,NORIKV_TOKEN,NORIKV_TOKEN_FILE</excludedEnvironmentVariables>
+          <properties>
+            <!-- Most tests wait, so they run side by side. Each has a new thread, which it may interrupt. -->
+            <configurationParameters>
+              junit.jupiter.execution.parallel.enabled = true
+              junit.jupiter.execution.parallel.mode.default = concurrent
+              junit.jupiter.execution.parallel.config.executor-service = worker_thread_pool
+              junit.jupiter.execution.parallel.config.strategy = fixed
+              junit.jupiter.execution.parallel.config.fixed.parallelism = 64
+              junit.jupiter.execution.timeout.default = 3m
+              junit.jupiter.execution.timeout.thread.mode.default = separate_thread
+            </configurationParameters>
+          </properties>
+        </configuration>
+      </plugin>
+      <plugin>
+        <groupId>org.apache.maven.plugins</groupId>
+        <artifactId>maven-jar-plugin</artifactId>
+        <version>3.5.1</version>
+        <configuration>
+          <archive>
+            <manifestEntries><Automatic-Module-Name>io.github.norikv</Automatic-Module-Name></manifestEntries>
+          </archive>
         </configuration>
       </plugin>
       <plugin>

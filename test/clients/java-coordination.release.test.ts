@@ -5,7 +5,7 @@ import { promisify } from 'node:util';
 import { expect, onTestFinished, test } from 'vitest';
 import { startTestCluster } from '../../packages/norikv-server/dist/testing.js';
 import { lacking } from '../support/prerequisites.js';
-import { root } from '../support/workspace.js';
+import { readText, root } from '../support/workspace.js';
 import { CLIENTS, TASK_TIMEOUT_MS } from './clients.js';
 
 const java = CLIENTS.find(({ id }) => id === 'java')?.toolchain;
@@ -18,7 +18,10 @@ test.skipIf(java === undefined || lacking(java.isUsable(), java.remedy))(
     const cluster = await startTestCluster({ nodes: 3, replicationGroups: 1 });
     onTestFinished(() => cluster.close());
     const args = ['tasks.sh', 'nodes', cluster.endpoints.join(), cluster.httpEndpoints.join()];
-    const { stdout } = await promisify(execFile)('sh', args, { cwd: join(root, java!.folder) });
-    expect(stdout).toMatch(/OK$/m);
+    await promisify(execFile)('sh', args, { cwd: join(root, java!.folder) }).catch((error) => {
+      throw new Error(error.stdout + error.stderr);
+    });
+    const report = readText(`${java!.folder}/target/surefire-reports/io.github.norikv.RealNodeTests.txt`);
+    expect(report).toMatch(/Tests run: [1-9]\d*, Failures: 0, Errors: 0, Skipped: 0/);
   },
 );

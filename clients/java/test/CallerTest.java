@@ -20,17 +20,19 @@ import java.util.Spliterator;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.stream.IntStream;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.extension.ExtendWith;
 
 /** What the application's threads see: batching, backpressure, cancellation, callbacks and traces. */
+@ExtendWith(ScriptedNodes.class)
 final class CallerTest {
-  private CallerTest() {}
-
   private static Code outcomeOfCancelling(CompletableFuture<?> future) {
     check(future.cancel(true) && future.isCancelled(), "the future is cancelled");
     return ((NoriException) future.handle((result, error) -> error.getCause()).join()).code();
   }
 
-  static void aBurstWaitsInTheQueueAndSharesFrames(ScriptedNode node) {
+  @Test
+  void aBurstWaitsInTheQueueAndSharesFrames(ScriptedNode node) {
     try (NoriClient db = builder(node).connect()) {
       var puts = IntStream.range(0, 2_200).mapToObj(i -> db.putAsync("key" + i, "value")).toList();
       eventually("the stream fills", () -> node.rows.size() == 2_048);
@@ -49,7 +51,8 @@ final class CallerTest {
     }
   }
 
-  static void atTheLimitAsyncCallsFailAndBlockingCallsWait(ScriptedNode node) {
+  @Test
+  void atTheLimitAsyncCallsFailAndBlockingCallsWait(ScriptedNode node) {
     try (NoriClient db = builder(node).pendingOperationsMax(2).pendingBytesMax(100).connect()) {
       var large = db.putAsync("key", "x".repeat(200));
       fails(Code.RESOURCE_EXHAUSTED, db.getAsync("key"));
@@ -69,7 +72,8 @@ final class CallerTest {
     }
   }
 
-  static void cancellationReportsWhetherAWriteWasSent(ScriptedNode node) {
+  @Test
+  void cancellationReportsWhetherAWriteWasSent(ScriptedNode node) {
     NoriClient db = builder(node).connect();
     Thread.currentThread().interrupt();
     fails(Code.CANCELLED, () -> db.put("never sent", "value"));
@@ -102,7 +106,8 @@ final class CallerTest {
     fails(Code.CLIENT_CLOSED, () -> db.put("key", "value"));
   }
 
-  static void callbacksMayBlock(ScriptedNode node) {
+  @Test
+  void callbacksMayBlock(ScriptedNode node) {
     try (NoriClient db = builder(node).connect()) {
       var running = new AtomicInteger();
       var callbacks = IntStream.range(0, 20).mapToObj(i -> db.putAsync("key", "value").thenRun(() -> {
@@ -115,7 +120,8 @@ final class CallerTest {
     }
   }
 
-  static void aDroppedClientFinishesItsCallsAndCloses(ScriptedNode node) {
+  @Test
+  void aDroppedClientFinishesItsCallsAndCloses(ScriptedNode node) {
     NoriClient db = builder(node).connect();
     var put = db.putAsync("key", "value");
     Row row = node.next();
@@ -130,7 +136,8 @@ final class CallerTest {
     eventually("the stream is closed", () -> node.openStreams.get() == 0);
   }
 
-  static void invalidInputIsNotSent(ScriptedNode node) {
+  @Test
+  void invalidInputIsNotSent(ScriptedNode node) {
     try (NoriClient db = builder(node).connect()) {
       check(db.batch(List.of()).isEmpty() && db.writeAll(List.of()).isEmpty() && db.getAll(List.of()).isEmpty(),
           "empty input gives an empty result");
@@ -149,7 +156,8 @@ final class CallerTest {
     }
   }
 
-  static void callbacksRunInTheCallersSpan(ScriptedNode node) {
+  @Test
+  void callbacksRunInTheCallersSpan(ScriptedNode node) {
     Span span = Span.wrap(SpanContext.create("1".repeat(32), "2".repeat(16), TraceFlags.getSampled(),
         TraceState.getDefault()));
     var inCallback = new CompletableFuture<Span>();
@@ -168,7 +176,29 @@ final class CallerTest {
     }
   }
 
-  static void operationsJoinTheCallersSpan(ScriptedNode node) {
+  @Test
+  void callbacksAndAsynchronousFunctionsRunOnVirtualThreads(ScriptedNode node) {
+    try (NoriClient db = builder(node).connect()) {
+      var inCallback = new CompletableFuture<Thread>();
+      db.putAsync("key", "value").thenRun(() -> inCallback.complete(Thread.currentThread()));
+      node.next().succeed();
+      check(inCallback.join().isVirtual(), "a callback");
+      check(db.transactAsync(tx -> Thread.currentThread().isVirtual()).join(), "the function of a transaction");
+    }
+  }
+
+  @Test
+  void aTtlIsRoundedUp(ScriptedNode node) {
+    try (NoriClient db = builder(node).connect()) {
+      for (long nanos : List.of(1L, Time.MS, Time.MS + 1)) {
+        db.putAsync(Put.of("key", "value").ttl(Duration.ofNanos(nanos)));
+        check(node.next().frame().getTtlsMs(0) == (nanos > Time.MS ? 2 : 1), nanos + " ns");
+      }
+    }
+  }
+
+  @Test
+  void operationsJoinTheCallersSpan(ScriptedNode node) {
     String trace = "0af7651916cd43dd8448eb211c80319c";
     String span = "b7ad6b7169203331";
     try (NoriClient db = builder(node).connect()) {

@@ -14,11 +14,12 @@ import java.util.Enumeration;
 import java.util.List;
 import java.util.ServiceLoader;
 import java.util.function.Consumer;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.extension.ExtendWith;
 
 /** Runs the client among other libraries than its own. */
+@ExtendWith(ScriptedNodes.class)
 final class ClassPathTest {
-  private ClassPathTest() {}
-
   /** Runs in the other class loader. */
   public static final class Application implements Consumer<String> {
     @Override
@@ -31,7 +32,8 @@ final class ClassPathTest {
     }
   }
 
-  static void worksWithoutServiceFilesOrOpenTelemetry(ScriptedNode node) throws Exception {
+  @Test
+  void worksWithoutServiceFilesOrOpenTelemetry(ScriptedNode node) throws Exception {
     var urls = new ArrayList<URL>();
     for (String entry : System.getProperty("java.class.path").split(File.pathSeparator)) {
       Path path = Path.of(entry);

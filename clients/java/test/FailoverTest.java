@@ -14,11 +14,13 @@ import java.util.Collections;
 import java.util.Locale;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
+import org.junit.jupiter.api.Assumptions;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.extension.ExtendWith;
 
 /** Unhealthy, foreign and replaced nodes. */
+@ExtendWith(ScriptedNodes.class)
 final class FailoverTest {
-  private FailoverTest() {}
-
   /** Returns once both nodes have served a get. Then both report their writes in the queue of the first. */
   private static NoriClient connect(NoriClient.Builder builder, ScriptedNode one, ScriptedNode two) {
     NoriClient db = builder.connect();
@@ -43,7 +45,8 @@ final class FailoverTest {
     return one.next();
   }
 
-  static void nodesTakeTurnsHoweverOftenTheClientWakes(ScriptedNode one, ScriptedNode two) {
+  @Test
+  void nodesTakeTurnsHoweverOftenTheClientWakes(ScriptedNode one, ScriptedNode two) {
     try (NoriClient db = connect(builder(one, two), one, two)) {
       ScriptedNode previous = null;
       for (int i = 0; i < 12; i++) {
@@ -58,7 +61,8 @@ final class FailoverTest {
     }
   }
 
-  static void aFrozenNodeIsBypassedAndItsLateResultCounts(ScriptedNode one, ScriptedNode two) {
+  @Test
+  void aFrozenNodeIsBypassedAndItsLateResultCounts(ScriptedNode one, ScriptedNode two) {
     try (NoriClient db = connect(builder(one, two), one, two)) {
       var put = db.putAsync("key", "value");
       Row first = one.next();
@@ -72,7 +76,8 @@ final class FailoverTest {
     }
   }
 
-  static void aSilentAttemptIsRetriedAndMayHaveBeenApplied(ScriptedNode one, ScriptedNode two) {
+  @Test
+  void aSilentAttemptIsRetriedAndMayHaveBeenApplied(ScriptedNode one, ScriptedNode two) {
     try (NoriClient db = connect(builder(one, two), one, two)) {
       var put = db.putAsync("key", "value");
       Row first = one.next();
@@ -84,7 +89,8 @@ final class FailoverTest {
     }
   }
 
-  static void aRefusedCopyAtTheSameEndpointDoesNotMeanThatAWriteWasNotApplied(ScriptedNode node) {
+  @Test
+  void aRefusedCopyAtTheSameEndpointDoesNotMeanThatAWriteWasNotApplied(ScriptedNode node) {
     try (NoriClient db = builder(node).connect()) {
       var denied = db.putAsync("denied", "value");
       Row first = node.next();
@@ -110,7 +116,8 @@ final class FailoverTest {
     return node.next();
   }
 
-  static void aSlowAttemptOutlivesAnUnknownOutcomeOfItsRetry(ScriptedNode one, ScriptedNode two) {
+  @Test
+  void aSlowAttemptOutlivesAnUnknownOutcomeOfItsRetry(ScriptedNode one, ScriptedNode two) {
     try (NoriClient db = connect(builder(one, two), one, two)) {
       var put = db.putAsync("key", "value");
       Row first = one.next();
@@ -124,7 +131,8 @@ final class FailoverTest {
     }
   }
 
-  static void copiesOfOverdueOperationsAreBounded(ScriptedNode one, ScriptedNode two) {
+  @Test
+  void copiesOfOverdueOperationsAreBounded(ScriptedNode one, ScriptedNode two) {
     try (NoriClient db = connect(builder(one, two), one, two)) {
       for (int i = 0; i < 1_100; i++) db.putAsync("key", "value");
       eventually("the puts arrive", () -> one.rows.size() == 1_100);
@@ -137,7 +145,8 @@ final class FailoverTest {
     }
   }
 
-  static void noQuorumIsFinalOnlyFromAllNodes(ScriptedNode one, ScriptedNode two) {
+  @Test
+  void noQuorumIsFinalOnlyFromAllNodes(ScriptedNode one, ScriptedNode two) {
     try (NoriClient db = connect(builder(one, two), one, two)) {
       var put = db.putAsync("key", "value");
       Row first = one.next();
@@ -152,7 +161,8 @@ final class FailoverTest {
     }
   }
 
-  static void aLostQuorumIsReportedWithoutAskingUnreadyNodes(ScriptedNode one, ScriptedNode two) {
+  @Test
+  void aLostQuorumIsReportedWithoutAskingUnreadyNodes(ScriptedNode one, ScriptedNode two) {
     try (NoriClient db = connect(builder(one, two), one, two)) {
       one.isReady = two.isReady = false;
       // A first put makes the client check both nodes. It may be retried before the client knows their state.
@@ -169,7 +179,8 @@ final class FailoverTest {
     }
   }
 
-  static void anUploadThatMakesProgressIsNotOverdue(ScriptedNode one, ScriptedNode two) {
+  @Test
+  void anUploadThatMakesProgressIsNotOverdue(ScriptedNode one, ScriptedNode two) {
     try (NoriClient db = connect(builder(one, two), one, two)) {
       var put = db.putAsync("key", "value");
       Row held = one.next();
@@ -186,7 +197,8 @@ final class FailoverTest {
     }
   }
 
-  static void aTransactionThatWaitsForItsTurnIsNotOverdue(ScriptedNode one, ScriptedNode two) {
+  @Test
+  void aTransactionThatWaitsForItsTurnIsNotOverdue(ScriptedNode one, ScriptedNode two) {
     try (NoriClient db = connect(builder(one, two), one, two)) {
       db.withTimeout(Duration.ofMinutes(1)).transactAsync(tx -> tx.get("key"));
       Row held = one.next();
@@ -199,9 +211,10 @@ final class FailoverTest {
     }
   }
 
-  static void anOutageNamesTheNodeAndAppliesNothing(ScriptedNode node) {
+  @Test
+  void anOutageNamesTheNodeAndAppliesNothing(ScriptedNode node) {
     try (NoriClient db = builder(node).connect()) {
-      node.close();
+      node.stop();
       NoriClient hasty = db.withTimeout(Duration.ofMillis(100));
       eventually("the client notices the loss", () -> hasty.getAsync("key")
           .handle((entry, e) -> e.getMessage().contains("no node is reachable (" + node.address)).join());
@@ -211,7 +224,8 @@ final class FailoverTest {
     }
   }
 
-  static void foreignNodesGetNothing(ScriptedNode own, ScriptedNode other) {
+  @Test
+  void foreignNodesGetNothing(ScriptedNode own, ScriptedNode other) {
     String typed = " " + ScriptedNode.CLUSTER.toUpperCase(Locale.ROOT) + "\n";
     try (NoriClient db = connect(builder(own, other).clusterId(typed), own, other)) {
       check(ScriptedNode.header(own.streams.peek(), "norikv-cluster-id").equals(ScriptedNode.CLUSTER), "it is sent");
@@ -224,7 +238,7 @@ final class FailoverTest {
       eventually("the stream ends", () -> db.get("key").isEmpty() && !other.rows.isEmpty());
       other.streams.clear();
       db.put("key", "value");
-      own.close();
+      own.stop();
       eventually("calls fail while only the foreign node is reachable",
           () -> db.withTimeout(Duration.ofMillis(200)).getAsync("key")
               .handle((entry, e) -> e instanceof NoriException known && known.code() == Code.CLUSTER_MISMATCH).join());
@@ -234,7 +248,8 @@ final class FailoverTest {
     fails(Code.INVALID_ARGUMENT, () -> builder().clusterId("aaaa"));
   }
 
-  static void theClientFollowsASuccessorAndNeverReturns(ScriptedNode node) {
+  @Test
+  void theClientFollowsASuccessorAndNeverReturns(ScriptedNode node) {
     try (NoriClient db = builder(node).connect()) {
       var put = db.putAsync("key", "value");
       node.next();
@@ -251,12 +266,13 @@ final class FailoverTest {
     }
   }
 
-  /** The name is in the hosts file that tasks.sh passes to the JVM. */
-  static void eachAddressOfANameIsANode(ScriptedNode one) throws IOException {
+  /** The name is in the hosts file that pom.xml passes to the JVM. */
+  @Test
+  void eachAddressOfANameIsANode(ScriptedNode one) throws IOException {
     try (var two = new ScriptedNode("127.0.0.2", one.port)) {
       connect(builder().endpoints("headless_service.test:" + one.port), one, two).close();
     } catch (BindException e) {
-      System.out.println("Skipped a test: this system has no loopback address 127.0.0.2");
+      Assumptions.abort("This system has no loopback address 127.0.0.2");
     }
   }
 }

@@ -7,19 +7,21 @@ import io.github.norikv.NoriException.Code;
 import java.math.BigInteger;
 import java.util.List;
 import java.util.Objects;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.extension.ExtendWith;
 
 /** The bounds of ranges, and the limits of parts. The conformance suite has the shared vectors. */
+@ExtendWith(ScriptedNodes.class)
 final class KeyFormatTest {
   private static final String FIVE = "o:0000000000000005";
   private static final KeyFormat ORDERS = KeyFormat.of("o", KeyPart.INTEGER);
-
-  private KeyFormatTest() {}
 
   private static void expect(KeyRange range, String start, String end) {
     check(range.start().equals(start) && Objects.equals(range.end(), end), range.start() + " to " + range.end());
   }
 
-  static void aRangeHasBothBoundsOfItsType() {
+  @Test
+  void aRangeHasBothBoundsOfItsType() {
     KeyFormat lines = KeyFormat.of("o", KeyPart.INTEGER, "line", KeyPart.TEXT);
     expect(ORDERS.range().from(5), FIVE, "o:9007199254740991\0");
     expect(ORDERS.range().before(5), "o:-0992800745259009", FIVE);
@@ -30,14 +32,16 @@ final class KeyFormatTest {
     fails(Code.INVALID_ARGUMENT, () -> KeyFormat.of("t", KeyPart.TAG).range().from("a"));
   }
 
-  static void aRangeKeepsANarrowerBoundOfItsScan(ScriptedNode node) {
+  @Test
+  void aRangeKeepsANarrowerBoundOfItsScan(ScriptedNode node) {
     try (NoriClient db = Checks.builder(node).connect()) {
       var range = db.scan().after(FIVE).range(ORDERS.range()).rangeToDelete();
       check(range.getStart().toStringUtf8().equals(FIVE) && range.getStartExclusive() && range.hasEnd(), "after");
     }
   }
 
-  static void aFloatRefusesAnIntegerThatItWouldRound() {
+  @Test
+  void aFloatRefusesAnIntegerThatItWouldRound() {
     KeyFormat format = KeyFormat.of(KeyPart.FLOAT);
     for (Object rounded : List.of((1L << 53) + 1, Long.MAX_VALUE, BigInteger.TEN.pow(400))) {
       fails(Code.INVALID_ARGUMENT, () -> format.key(rounded));
@@ -45,7 +49,8 @@ final class KeyFormatTest {
     check(format.key(1L << 60).equals(format.key(0x1p60)), "an exact one");
   }
 
-  static void anInt64KeepsItsExtremes() {
+  @Test
+  void anInt64KeepsItsExtremes() {
     KeyFormat format = KeyFormat.of(KeyPart.INT64);
     check(format.key(Long.MIN_VALUE).equals("-0776627963145224192"), "the lowest key");
     for (long value : List.of(Long.MIN_VALUE, -1L, Long.MAX_VALUE)) {

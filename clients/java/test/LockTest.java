@@ -15,12 +15,13 @@ import io.github.norikv.v1.TxnFailure.Reason;
 import io.github.norikv.v1.TxnWrite.Kind;
 import java.time.Duration;
 import java.util.concurrent.CompletableFuture;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.extension.ExtendWith;
 
 /** Locks, in virtual time. The TTL is so long that no request reaches its deadline in real time. */
+@ExtendWith(ScriptedNodes.class)
 final class LockTest {
   private static final LockRequest REQUEST = LockRequest.of("key").ttl(ofMinutes(30));
-
-  private LockTest() {}
 
   private static CompletableFuture<NoriLock> lock(NoriClient db, VirtualTimer timer, LockRequest request) {
     return LockAcquisition.lock(new LockCalls(db.session, timer, request, Checks.PATIENCE.toMillis(), null));
@@ -44,7 +45,8 @@ final class LockTest {
     return row;
   }
 
-  static void aLockIsLostOnTimeWhileARenewalHangs(ScriptedNode node) {
+  @Test
+  void aLockIsLostOnTimeWhileARenewalHangs(ScriptedNode node) {
     try (NoriClient db = builder(node).pendingOperationsMax(1).connect()) {
       var timer = new VirtualTimer(db);
       NoriLock lock = hold(db, timer, node);
@@ -69,7 +71,8 @@ final class LockTest {
     }
   }
 
-  static void aLockIsLostByAPauseAFailedCheckOrClosingTheClient(ScriptedNode node) {
+  @Test
+  void aLockIsLostByAPauseAFailedCheckOrClosingTheClient(ScriptedNode node) {
     NoriClient db = builder(node).connect();
     var timer = new VirtualTimer(db);
     NoriLock paused = hold(db, timer, node);
@@ -93,7 +96,8 @@ final class LockTest {
     fails(Code.CLIENT_CLOSED, waiting);
   }
 
-  static void aLockEndsByWhicheverClockIsAhead(ScriptedNode node) {
+  @Test
+  void aLockEndsByWhicheverClockIsAhead(ScriptedNode node) {
     try (NoriClient db = builder(node).connect()) {
       var timer = new VirtualTimer(db);
       var lost = hold(db, timer, node).lost();
@@ -107,7 +111,8 @@ final class LockTest {
     }
   }
 
-  static void aHolderLearnsOfItsExpiryFromAWatch(ScriptedNode node) {
+  @Test
+  void aHolderLearnsOfItsExpiryFromAWatch(ScriptedNode node) {
     try (NoriClient db = builder(node).connect()) {
       var timer = new VirtualTimer(db);
       NoriLock lock = hold(db, timer, node);
@@ -120,14 +125,13 @@ final class LockTest {
     }
   }
 
-  static void aWaiterPausesWithoutATicketThenKeepsOneAndLeaves(ScriptedNode node) {
+  @Test
+  void aWaiterKeepsItsTicketAndLeaves(ScriptedNode node) {
     try (NoriClient db = builder(node).connect()) {
       var timer = new VirtualTimer(db);
       var lock = lock(db, timer, REQUEST);
       Row first = node.next();
-      first.reject(Reason.REASON_CHECK, 0);
-      timer.runTask(ofMillis(250));
-      node.next().enqueue(7);
+      first.enqueue(7);
       node.next().refuse(Code.OUTCOME_UNKNOWN);
       timer.runTask(ofMillis(100));
       Row poll = node.next();
@@ -143,7 +147,8 @@ final class LockTest {
     }
   }
 
-  static void largePollsDoNotFillTheLockSession(ScriptedNode node) {
+  @Test
+  void largePollsDoNotFillTheLockSession(ScriptedNode node) {
     try (NoriClient db = builder(node).connect()) {
       var timer = new VirtualTimer(db);
       for (int waitMs : new int[] {2_000, 0}) {
@@ -157,7 +162,8 @@ final class LockTest {
     }
   }
 
-  static void anInterruptedThreadStillReleasesOnce(ScriptedNode node) {
+  @Test
+  void anInterruptedThreadStillReleasesOnce(ScriptedNode node) {
     try (NoriClient db = builder(node).connect()) {
       var timer = new VirtualTimer(db);
       NoriLock lock = hold(db, timer, node);
@@ -175,7 +181,8 @@ final class LockTest {
     }
   }
 
-  static void anInterruptedWaitReleasesWhatItAcquires(ScriptedNode node) {
+  @Test
+  void anInterruptedWaitReleasesWhatItAcquires(ScriptedNode node) {
     try (NoriClient db = builder(node).connect()) {
       Thread caller = Thread.currentThread();
       node.onRow = row -> {
@@ -190,7 +197,8 @@ final class LockTest {
     }
   }
 
-  static void aSlowAcquisitionIsRenewedFirst(ScriptedNode node) {
+  @Test
+  void aSlowAcquisitionIsRenewedFirst(ScriptedNode node) {
     try (NoriClient db = builder(node).connect()) {
       var timer = new VirtualTimer(db);
       var lock = lock(db, timer, REQUEST);
@@ -204,14 +212,14 @@ final class LockTest {
     }
   }
 
-  static void aWaiterWithoutATicketEndsAtItsTimeout(ScriptedNode node) {
+  @Test
+  void aWaiterEndsAtItsTimeout(ScriptedNode node) {
     try (NoriClient db = builder(node).connect()) {
       var timer = new VirtualTimer(db);
       var lock = lock(db, timer, REQUEST.ttl(Duration.ofSeconds(1)).timeout(ofMillis(400)));
-      node.next().reject(Reason.REASON_CHECK, 0);
-      timer.runTask(ofMillis(250));
+      node.next().enqueue(7);
       next(node, Kind.KIND_PUT);
-      timer.runTask(ofMillis(150));
+      timer.runTask(ofMillis(400));
       fails(Code.DEADLINE_EXCEEDED, lock);
       eventually("nothing is left running", timer::isIdle);
       fails(Code.INVALID_ARGUMENT, () -> REQUEST.ttl(ofMillis(999)));

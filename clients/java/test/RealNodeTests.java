@@ -17,30 +17,25 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
 import java.util.stream.IntStream;
 import java.util.stream.Stream;
+import org.junit.jupiter.api.AutoClose;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.condition.EnabledIfSystemProperty;
+import org.junit.jupiter.api.parallel.Execution;
+import org.junit.jupiter.api.parallel.ExecutionMode;
 
-/** Arguments: the client and HTTP addresses of a cluster. */
+/** Runs against the cluster whose client and HTTP addresses `sh tasks.sh nodes` passes. */
+@EnabledIfSystemProperty(named = "norikv.endpoints", matches = ".+")
+@Execution(ExecutionMode.SAME_THREAD)
 final class RealNodeTests {
   /** No renewal or expiry helps a test along. */
   private static final Duration HOUR = Duration.ofHours(1);
 
-  private RealNodeTests() {}
+  @AutoClose
+  private final NoriClient db = connect();
 
-  public static void main(String[] args) {
-    try (NoriClient db = connect(args[0])) {
-      aWatchSeesAnExpiry(db);
-      writesKeepTheExpiry(db);
-      auditsBesideTransfersAreExact(db);
-      viewsReadMoreThanOneResponse(db);
-      aLongQuotaReportsItsRetryDelay(db);
-      waitersAreServedInOrder(db, args[0], args[1]);
-      aHolderLearnsThatItsKeyIsGone(db);
-      manyWaitersOfOneClientExcludeEachOther(db);
-    }
-    System.out.println("OK");
-  }
-
-  private static NoriClient connect(String endpoints) {
-    return NoriClient.builder().endpoints(endpoints.split(",")).timeout(PATIENCE).connect();
+  private static NoriClient connect() {
+    return NoriClient.builder().endpoints(System.getProperty("norikv.endpoints").split(",")).timeout(PATIENCE)
+        .connect();
   }
 
   private static <T> T await(CompletableFuture<T> future) {
@@ -53,7 +48,8 @@ final class RealNodeTests {
     return changes;
   }
 
-  private static void aWatchSeesAnExpiry(NoriClient db) {
+  @Test
+  void aWatchSeesAnExpiry() {
     try (Watcher watcher = db.watch().key("brief").open()) {
       Version version = db.put(Put.of("brief", "").ttl(Duration.ofMillis(50)));
       var changes = take(watcher, 2);
@@ -66,7 +62,8 @@ final class RealNodeTests {
     }
   }
 
-  private static void writesKeepTheExpiry(NoriClient db) {
+  @Test
+  void writesKeepTheExpiry() {
     Put put = Put.of("session", "b").keepTtl();
     fails(Code.VERSION_MISMATCH, () -> db.put(put));
     fails(Code.VERSION_MISMATCH, () -> db.transactVoid(tx -> tx.put(put)));
@@ -88,7 +85,8 @@ final class RealNodeTests {
     check(entry.value().equals("bc") && entry.expiresAt().equals(expiry), "the expiry is unchanged");
   }
 
-  private static void auditsBesideTransfersAreExact(NoriClient db) {
+  @Test
+  void auditsBesideTransfersAreExact() {
     ValueCodec<Long> longs = ValueCodec.of(Object::toString, Long::valueOf);
     var transfers = IntStream.range(0, 40).mapToObj(i -> db.transactAsync(tx -> {
       tx.put("account:" + i % 4, tx.get("account:" + i % 4, longs).orElse(0L) - 1, longs);
@@ -103,7 +101,8 @@ final class RealNodeTests {
     check(db.get("account:bank", longs).orElseThrow() == 40, "each transfer commits once");
   }
 
-  private static void viewsReadMoreThanOneResponse(NoriClient db) {
+  @Test
+  void viewsReadMoreThanOneResponse() {
     var keys = IntStream.range(0, 2_100).mapToObj(i -> "many:" + i).toList();
     db.writeAll(keys.stream().map(key -> Put.of(key, new byte[2_200])).toList());
     check(db.transact(tx -> tx.getAll(keys)).size() == keys.size(), "a transaction gets all keys");
@@ -114,7 +113,8 @@ final class RealNodeTests {
     }
   }
 
-  private static void aLongQuotaReportsItsRetryDelay(NoriClient db) {
+  @Test
+  void aLongQuotaReportsItsRetryDelay() {
     Increment quota = Increment.of("quota").max(1).ttl(Duration.ofDays(30));
     var expiry = await(db.incrementWithExpiryAsync(quota)).expiresAt();
     var refused = fails(Code.OUT_OF_RANGE, () -> db.transactVoid(tx -> tx.increment(quota)));
@@ -131,10 +131,12 @@ final class RealNodeTests {
     }
   }
 
-  private static void waitersAreServedInOrder(NoriClient db, String endpoints, String https) {
+  @Test
+  void waitersAreServedInOrder() {
+    String https = System.getProperty("norikv.http");
     LockRequest request = LockRequest.of("fair").ttl(HOUR);
     NoriLock holder = db.lock(request);
-    var clients = Stream.generate(() -> connect(endpoints)).limit(5).toList();
+    var clients = Stream.generate(RealNodeTests::connect).limit(5).toList();
     var waits = new ArrayList<CompletableFuture<NoriLock>>();
     for (NoriClient client : clients) {
       waits.add(client.lockAsync(request));
@@ -153,7 +155,8 @@ final class RealNodeTests {
     clients.forEach(NoriClient::close);
   }
 
-  private static void aHolderLearnsThatItsKeyIsGone(NoriClient db) {
+  @Test
+  void aHolderLearnsThatItsKeyIsGone() {
     NoriLock deleted = db.lock(LockRequest.of("gone").ttl(HOUR));
     db.delete("gone");
     await(deleted.lost());
@@ -163,7 +166,8 @@ final class RealNodeTests {
     await(db.lockAsync(LockRequest.of("gone").ttl(HOUR))).release();
   }
 
-  private static void manyWaitersOfOneClientExcludeEachOther(NoriClient db) {
+  @Test
+  void manyWaitersOfOneClientExcludeEachOther() {
     db.put("turns", "");
     Stream.generate(() -> db.lockAsync(LockRequest.of("busy").ttl(HOUR)).thenAccept(lock -> {
       db.put("turns", db.get("turns").orElseThrow().value() + "x");

@@ -19,14 +19,15 @@ import java.util.Set;
 import java.util.TreeSet;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.Function;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.extension.ExtendWith;
 
 /**
  * Every public call refuses a condition or prefix without a value, and an option that it cannot honour, before it sends
  * anything. The compiler rejects an unknown option.
  */
+@ExtendWith(ScriptedNodes.class)
 final class RefusalTest {
-  private RefusalTest() {}
-
   private static final Version VERSION = ScriptedNode.VERSION;
   private static final Put PUT = Put.of("a", "1");
 
@@ -97,7 +98,7 @@ final class RefusalTest {
           checkRefuses(receiver, method, at, Array.newInstance(types[at].getComponentType(), 1));
         }
         if (types[at] != Duration.class) continue;
-        for (long nanos : new long[] {0, 3600, -Time.MS}) checkRefuses(receiver, method, at, Duration.ofNanos(nanos));
+        for (long nanos : new long[] {0, -1, -Time.MS}) checkRefuses(receiver, method, at, Duration.ofNanos(nanos));
       }
       Object empty = Map.of(String.class, "", byte[].class, new byte[0], Collection.class, List.of()).get(types[0]);
       if (refusesEmpty && empty != null) checkRefuses(receiver, method, 0, empty);
@@ -105,7 +106,8 @@ final class RefusalTest {
     check(unused.isEmpty(), unused + " exist");
   }
 
-  static void noCallSendsAnAbsentArgument(ScriptedNode node) {
+  @Test
+  void noCallSendsAnAbsentArgument(ScriptedNode node) {
     try (NoriClient db = Checks.builder(node).connect()) {
       var view = new SnapshotView(db.session, Bytes.of("view"), Bytes.of(""), null);
       List.of(db, new NoriSnapshot(db.session, 1, view), db.scan(), db.watch(), PUT, Delete.of("a"),
@@ -116,7 +118,8 @@ final class RefusalTest {
     }
   }
 
-  static void noCallIgnoresOrReplacesACondition(ScriptedNode node) {
+  @Test
+  void noCallIgnoresOrReplacesACondition(ScriptedNode node) {
     var other = new Version(1, 1);
     Touch touch = Touch.persist("a").ifVersion(VERSION);
     var entry = new Entry(Bytes.of("a"), Bytes.of("1"), VERSION, 0);
@@ -157,7 +160,8 @@ final class RefusalTest {
     }
   }
 
-  static void ofTwoBoundsTheNarrowerApplies(ScriptedNode node) {
+  @Test
+  void ofTwoBoundsTheNarrowerApplies(ScriptedNode node) {
     try (NoriClient db = Checks.builder(node).connect()) {
       Scan narrow = db.withTimeout(java.time.temporal.ChronoUnit.FOREVER.getDuration()).scan().after("c").before("e");
       for (Scan same : List.of(narrow.from("b").from("c").after("").before("f"),
@@ -167,7 +171,8 @@ final class RefusalTest {
     }
   }
 
-  static void errorsHaveTheirKeyButQuoteNoKeyOrValue(ScriptedNode node) {
+  @Test
+  void errorsHaveTheirKeyButQuoteNoKeyOrValue(ScriptedNode node) {
     node.onRow = row -> row.refuse(Code.PERMISSION_DENIED);
     ValueCodec<Long> longs = ValueCodec.of(Object::toString, Long::valueOf);
     var entry = new Entry(Bytes.of("secret"), Bytes.of("secret"), VERSION, 0);

@@ -14,12 +14,14 @@ import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.atomic.AtomicReference;
 import java.util.function.Supplier;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.extension.ExtendWith;
 
 /** Retries, outcomes, tokens and updates, against one node. */
+@ExtendWith(ScriptedNodes.class)
 final class RetryTest {
-  private RetryTest() {}
-
-  static void aLostWriteIsRetriedWithItsIdentity(ScriptedNode node) {
+  @Test
+  void aLostWriteIsRetriedWithItsIdentity(ScriptedNode node) {
     try (NoriClient db = builder(node).connect()) {
       var put = db.putAsync("key", "value");
       Row first = node.next();
@@ -38,7 +40,8 @@ final class RetryTest {
     return new Operation<>(db.session.dispatcher, request, Time.after(600_000), null, true);
   }
 
-  static void retriesBackOffToASecond(ScriptedNode node) {
+  @Test
+  void retriesBackOffToASecond(ScriptedNode node) {
     try (NoriClient db = builder(node).connect()) {
       var put = put(db);
       put.failures = 20;
@@ -47,7 +50,8 @@ final class RetryTest {
     }
   }
 
-  static void overloadBacksOffButAShortHintDoesNot(ScriptedNode node) {
+  @Test
+  void overloadBacksOffButAShortHintDoesNot(ScriptedNode node) {
     try (NoriClient db = builder(node).connect()) {
       var put = put(db);
       var refusal = ErrorDetail.newBuilder().setCode(ErrorCode.ERROR_CODE_RESOURCE_EXHAUSTED);
@@ -58,7 +62,8 @@ final class RetryTest {
     }
   }
 
-  static void aQueuedWriteThatCannotCompleteInTimeIsNotSent(ScriptedNode node) {
+  @Test
+  void aQueuedWriteThatCannotCompleteInTimeIsNotSent(ScriptedNode node) {
     try (NoriClient db = builder(node).connect()) {
       Dispatcher dispatcher = db.session.dispatcher;
       var late = put(db);
@@ -79,7 +84,8 @@ final class RetryTest {
     }
   }
 
-  static void aMalformedResultEndsOnlyTheStream(ScriptedNode node) {
+  @Test
+  void aMalformedResultEndsOnlyTheStream(ScriptedNode node) {
     try (NoriClient db = builder(node).connect()) {
       var get = db.getAsync("key");
       node.next().send(0, ResultFrame.newBuilder());
@@ -88,7 +94,8 @@ final class RetryTest {
     }
   }
 
-  static void aSlowSingleNodeKeepsItsStreamUntilAnotherOpens(ScriptedNode node) {
+  @Test
+  void aSlowSingleNodeKeepsItsStreamUntilAnotherOpens(ScriptedNode node) {
     node.answersProbes = false;
     try (NoriClient db = builder(node).connect()) {
       var first = db.putAsync("first", "value");
@@ -111,7 +118,8 @@ final class RetryTest {
     }
   }
 
-  static void onlyTransientErrorsAreRetried(ScriptedNode node) {
+  @Test
+  void onlyTransientErrorsAreRetried(ScriptedNode node) {
     try (NoriClient db = builder(node).connect()) {
       for (Code code : List.of(Code.UNAVAILABLE, Code.NOT_LEADER, Code.COMMIT_TIMEOUT, Code.RESOURCE_EXHAUSTED)) {
         var put = db.putAsync("key", "value");
@@ -134,7 +142,8 @@ final class RetryTest {
     }
   }
 
-  static void tokensRotate(ScriptedNode node) {
+  @Test
+  void tokensRotate(ScriptedNode node) {
     var token = new AtomicReference<Supplier<String>>(() -> "first");
     try (NoriClient db = builder(node).token(() -> token.get().get()).connect()) {
       var put = db.putAsync("key", "value");
@@ -168,7 +177,8 @@ final class RetryTest {
     }
   }
 
-  static void anUpdateRepeatsOnlyAfterAConflict(ScriptedNode node) {
+  @Test
+  void anUpdateRepeatsOnlyAfterAConflict(ScriptedNode node) {
     var append = Update.of("key", found -> found.map(Entry::value).orElse("") + "x").ttl(Duration.ofSeconds(5));
     try (NoriClient db = builder(node).connect()) {
       var update = db.withConsistency(Consistency.STALE).updateAsync(append);

@@ -24,16 +24,18 @@ import java.util.function.UnaryOperator;
 import java.util.regex.Pattern;
 import java.util.stream.IntStream;
 import java.util.stream.Stream;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.extension.ExtendWith;
 
 /** The mapping from keys to shards, and routing to leaders. */
+@ExtendWith(ScriptedNodes.class)
 final class RoutingTest {
   /** Keys in the shards 0 and 1 of 3. */
   private static final String KEY_0 = "user:42";
   private static final String KEY_1 = "a";
 
-  private RoutingTest() {}
-
-  static void keysMapAsInTheProtocolsVectors() throws IOException {
+  @Test
+  void keysMapAsInTheProtocolsVectors() throws IOException {
     String json = Files.readString(Path.of("../../packages/norikv-protocol/vectors.json")).replaceAll("[\"\\s]", "");
     var vectors = Pattern.compile("key:(\\w*),hash:(\\d+),shards:\\{3:(\\d+),16:(\\d+),1024:(\\d+)").matcher(json)
         .results().toList();
@@ -78,7 +80,8 @@ final class RoutingTest {
             .equals(expected));
   }
 
-  static void operationsFollowUsableViews(ScriptedNode one, ScriptedNode two) {
+  @Test
+  void operationsFollowUsableViews(ScriptedNode one, ScriptedNode two) {
     try (NoriClient db = connect(one, two)) {
       for (UnaryOperator<ClusterView.Builder> spoil : List.<UnaryOperator<ClusterView.Builder>>of(
           view -> view.setKeyHash("other"), view -> view.setClusterId(ByteString.copyFrom(new byte[16])),
@@ -113,7 +116,8 @@ final class RoutingTest {
     return rows.stream().filter(row -> row.node() == follower).count();
   }
 
-  static void staleGetsAreSpreadOverCurrentReplicasUnderLoad(ScriptedNode one, ScriptedNode two) {
+  @Test
+  void staleGetsAreSpreadOverCurrentReplicasUnderLoad(ScriptedNode one, ScriptedNode two) {
     try (NoriClient db = connect(one, two)) {
       NoriClient stale = db.withConsistency(Consistency.STALE);
       announce(db, two, KEY_1, NodeRole.NODE_ROLE_FOLLOWER);
@@ -140,7 +144,8 @@ final class RoutingTest {
     });
   }
 
-  static void scansAndTransactionsGoToTheNodeThatLeadsThem(ScriptedNode one, ScriptedNode two) {
+  @Test
+  void scansAndTransactionsGoToTheNodeThatLeadsThem(ScriptedNode one, ScriptedNode two) {
     try (NoriClient db = connect(one, two)) {
       Set<ScriptedNode> seen = ConcurrentHashMap.newKeySet();
       one.onRow = two.onRow = row -> {
@@ -157,7 +162,8 @@ final class RoutingTest {
     }
   }
 
-  static void whatALeaderHadNoRoomForReturnsToIt(ScriptedNode one, ScriptedNode two) {
+  @Test
+  void whatALeaderHadNoRoomForReturnsToIt(ScriptedNode one, ScriptedNode two) {
     try (NoriClient db = connect(one, two)) {
       one.onRow = two.onRow = one.rows::add;
       db.putAsync(KEY_0, "value");
@@ -169,7 +175,8 @@ final class RoutingTest {
     }
   }
 
-  static void boundsInAViewSelectAShard() {
+  @Test
+  void boundsInAViewSelectAShard() {
     for (String bounds : List.of("a a", "x{a}1 x{a}9", "{a}1 {b}", "a ab", "{}1 {}2")) {
       var scan = ScanRequest.newBuilder().setStart(ByteString.copyFromUtf8(bounds.split(" ")[0]))
           .setEnd(ByteString.copyFromUtf8(bounds.split(" ")[1]));
@@ -179,7 +186,8 @@ final class RoutingTest {
     }
   }
 
-  static void aFullLeaderBlocksNoOtherAndIsLeftWhenUnhealthy(ScriptedNode one, ScriptedNode two) {
+  @Test
+  void aFullLeaderBlocksNoOtherAndIsLeftWhenUnhealthy(ScriptedNode one, ScriptedNode two) {
     try (NoriClient db = connect(one, two)) {
       one.onRow = one.rows::add;
       var puts = IntStream.range(0, 2_100).mapToObj(i -> db.putAsync("{" + KEY_0 + "}" + i, "value")).toList();

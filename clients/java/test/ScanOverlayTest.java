@@ -12,11 +12,10 @@ import java.util.List;
 import java.util.NavigableMap;
 import java.util.Random;
 import java.util.TreeMap;
+import org.junit.jupiter.api.Test;
 
 /** Compares the scans of a transaction with a sorted map. */
 final class ScanOverlayTest {
-  private ScanOverlayTest() {}
-
   /** Serves pages that end at random, so that some are short or empty. */
   private record Store(NavigableMap<String, String> stored, Random random) implements TransactRun.Sender {
     @Override
@@ -58,7 +57,8 @@ final class ScanOverlayTest {
     return Character.toString('a' + random.nextInt(26));
   }
 
-  static void scansSeeTheWritesBeforeTheirStart() {
+  @Test
+  void scansSeeTheWritesBeforeTheirStart() {
     for (int seed = 0; seed < 100; seed++) {
       var random = new Random(seed);
       var model = new TreeMap<String, String>();

@@ -20,6 +20,7 @@ import io.github.norikv.v1.WatchClusterResponse;
 import io.github.norikv.v1.WatchRequest;
 import io.github.norikv.v1.WatchResponse;
 import io.grpc.ForwardingServerCall;
+import io.grpc.Grpc;
 import io.grpc.Metadata;
 import io.grpc.Server;
 import io.grpc.ServerCall;
@@ -34,8 +35,12 @@ import io.grpc.stub.ServerCalls;
 import io.grpc.stub.StreamObserver;
 import java.io.IOException;
 import java.net.InetSocketAddress;
+import java.net.Socket;
+import java.net.SocketAddress;
 import java.util.HexFormat;
+import java.util.Set;
 import java.util.concurrent.BlockingQueue;
+import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.LinkedBlockingQueue;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
@@ -173,6 +178,7 @@ final class ScriptedNode implements AutoCloseable {
   final BlockingQueue<Feed> feeds = new LinkedBlockingQueue<>();
   /** The request headers of each {@code Kv.Watch} call. */
   final BlockingQueue<Metadata> feedHeaders = new LinkedBlockingQueue<>();
+  final Set<SocketAddress> feedPeers = ConcurrentHashMap.newKeySet();
   final AtomicInteger probes = new AtomicInteger();
   /** The number of {@code Meta.WatchCluster} calls so far. */
   final AtomicInteger watchers = new AtomicInteger();
@@ -188,6 +194,7 @@ final class ScriptedNode implements AutoCloseable {
   volatile Consumer<Feed> onFeed = feeds::add;
   volatile StringValue status = StringValue.of("n1");
   private final Server server;
+  private final Socket reservation = new Socket();
   private volatile StreamObserver<WatchClusterResponse> watch;
 
   ScriptedNode() throws IOException {
@@ -241,9 +248,21 @@ final class ScriptedNode implements AutoCloseable {
     return Checks.take(rows);
   }
 
+  /** Refuses connections from now on. The port stays bound, so that the node of another test cannot take it over. */
+  void stop() {
+    try {
+      server.shutdownNow().awaitTermination();
+      reservation.setReuseAddress(true);
+      reservation.bind(new InetSocketAddress("127.0.0.1", port));
+    } catch (IOException | InterruptedException e) {
+      throw new AssertionError(e);
+    }
+  }
+
   @Override
-  public void close() {
+  public void close() throws IOException {
     server.shutdownNow();
+    reservation.close();
   }
 
   private final class Gate implements ServerInterceptor {
@@ -257,6 +276,7 @@ final class ScriptedNode implements AutoCloseable {
       }
       if (method.equals("Pipeline")) streams.add(headers);
       if (method.equals("Watch")) feedHeaders.add(headers);
+      if (method.equals("Watch")) feedPeers.add(call.getAttributes().get(Grpc.TRANSPORT_ATTR_REMOTE_ADDR));
       return next.startCall(new ForwardingServerCall.SimpleForwardingServerCall<>(call) {
         @Override
         public void sendHeaders(Metadata response) {

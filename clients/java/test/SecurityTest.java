@@ -15,10 +15,10 @@ import java.util.Base64;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.io.TempDir;
 
 final class SecurityTest {
-  private SecurityTest() {}
-
   private static final String TOKEN = "nkv_0123456789ab_secret";
 
   private static Security resolve(String endpoints, Map<String, String> variables) {
@@ -40,7 +40,9 @@ final class SecurityTest {
     return List.of(text.getBytes(StandardCharsets.UTF_8), windows.getBytes(StandardCharsets.UTF_8));
   }
 
-  private static void tokenFilesMayHaveABomAndCrlf(Path file) throws IOException {
+  @Test
+  void tokenFilesMayHaveABomAndCrlf(@TempDir Path directory) throws IOException {
+    Path file = directory.resolve("ca.crt");
     var variables = Map.of("NORIKV_TOKEN_FILE", file.toString(), "NORIKV_TOKEN", "");
     for (byte[] data : asSaved(TOKEN + "\n")) {
       Files.write(file, data);
@@ -56,7 +58,9 @@ final class SecurityTest {
     check(token.fetch().equals("new"), "the file is read again");
   }
 
-  private static void bundlesMayHaveABomAndCrlf(Path file) throws Exception {
+  @Test
+  void bundlesMayHaveABomAndCrlf(@TempDir Path directory) throws Exception {
+    Path file = directory.resolve("ca.crt");
     // Any two certificates will do.
     X509Certificate[] cas = Arrays.copyOf(NodeTrustManager.ofSystem().getAcceptedIssuers(), 2);
     String bundle = "";
@@ -78,7 +82,8 @@ final class SecurityTest {
     check(resolve("http://localhost", variables).trust == null, "http:// overrides the variable");
   }
 
-  private static void unusableVariablesAreNamed(Path emptyDirectory) {
+  @Test
+  void unusableVariablesAreNamed(@TempDir Path emptyDirectory) {
     checkInvalid("is not a token", "localhost", Map.of("NORIKV_TOKEN", "Bearer " + TOKEN));
     checkInvalid("NORIKV_CERTS_DIR is empty", "localhost", Map.of("NORIKV_CERTS_DIR", ""));
     checkInvalid("both set", "localhost", Map.of("NORIKV_TOKEN", TOKEN, "NORIKV_TOKEN_FILE", "token"));
@@ -86,7 +91,8 @@ final class SecurityTest {
     checkInvalid("cannot be read", "localhost", Map.of("NORIKV_CERTS_DIR", emptyDirectory.toString()));
   }
 
-  private static void aTokenNeedsTlsBeyondLoopback() {
+  @Test
+  void aTokenNeedsTlsBeyondLoopback() {
     var variables = Map.of("NORIKV_TOKEN", TOKEN);
     for (String host : List.of("LOCALHOST", "127.8.8.8", "[::1]", "[::ffff:127.0.0.1]")) {
       check(resolve(host, variables).token != null, host + " is loopback");
@@ -97,24 +103,10 @@ final class SecurityTest {
     check(resolve("https://db1", variables).trust != null, "https:// selects TLS");
   }
 
-  private static void aCallOnAClosingConnectionIsRetryable() {
+  @Test
+  void aCallOnAClosingConnectionIsRetryable() {
     var status = Status.UNKNOWN.withDescription("channel closed").withCause(new ClosedChannelException());
     var error = NoriException.ofTransport(status.asException());
     check(error.code() == NoriException.Code.UNAVAILABLE, "UNAVAILABLE, not " + error);
-  }
-
-  static void run() throws Exception {
-    Path directory = Files.createTempDirectory("norikv-java-");
-    Path file = directory.resolve("ca.crt");
-    try {
-      unusableVariablesAreNamed(directory);
-      tokenFilesMayHaveABomAndCrlf(file);
-      bundlesMayHaveABomAndCrlf(file);
-      aTokenNeedsTlsBeyondLoopback();
-      aCallOnAClosingConnectionIsRetryable();
-    } finally {
-      Files.deleteIfExists(file);
-      Files.delete(directory);
-    }
   }
 }

@@ -16,6 +16,7 @@ import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Random;
+import org.junit.jupiter.api.Test;
 
 /** Tests the messages, credit and pings of an upgraded connection. Opens no connection. */
 final class SocketCarrierTest {
@@ -23,8 +24,6 @@ final class SocketCarrierTest {
       Bytes.of("HTTP/1.1 101 Switching Protocols\r\nUpgrade: norikv-frames/1\r\n\r\n");
   private static final ByteString PING = message(UpgradeReader.PING);
   private static final ByteString READY = message(UpgradeReader.PONG, (byte) 1);
-
-  private SocketCarrierTest() {}
 
   /** The node's side of a carrier. */
   private static final class Peer implements SocketCarrier.Listener {
@@ -100,7 +99,8 @@ final class SocketCarrierTest {
     return message(UpgradeReader.CREDIT, ByteBuffer.allocate(4).putInt(bytes).array());
   }
 
-  static void aMessageStopsAtTheEndOfTheCreditAndNothingInterruptsIt() {
+  @Test
+  void aMessageStopsAtTheEndOfTheCreditAndNothingInterruptsIt() {
     Peer peer = Peer.open();
     var frame = OperationFrame.newBuilder().addKeys(ByteString.copyFrom(new byte[200_000])).build();
     peer.carrier.send(frame);
@@ -116,7 +116,8 @@ final class SocketCarrierTest {
     peer.expect("ready");
   }
 
-  static void aPongAnswersOnlyTheChecksBeforeItsPing() {
+  @Test
+  void aPongAnswersOnlyTheChecksBeforeItsPing() {
     Peer peer = Peer.open();
     peer.carrier.ping(isReady -> peer.events.add("first " + isReady));
     peer.carrier.ping(isReady -> peer.events.add("second " + isReady));
@@ -129,7 +130,8 @@ final class SocketCarrierTest {
     peer.expect("first true", "unready", "second false", "unready");
   }
 
-  static void aQuietNodeIsPingedAndASilentOneIsLeft() {
+  @Test
+  void aQuietNodeIsPingedAndASilentOneIsLeft() {
     Peer peer = Peer.open();
     peer.timer.advance(Duration.ofSeconds(10));
     check(peer.received().equals(PING), "the client pings");
@@ -141,7 +143,8 @@ final class SocketCarrierTest {
     check(!peer.channel.isOpen() && peer.timer.isIdle(), "nothing is left");
   }
 
-  static void aSlowDownloadGetsSignsOfLife() {
+  @Test
+  void aSlowDownloadGetsSignsOfLife() {
     Peer peer = Peer.open();
     ByteString large = message(UpgradeReader.FRAME, new byte[100]);
     for (int at = 0; at < 10; at++) {
@@ -152,7 +155,8 @@ final class SocketCarrierTest {
     peer.expect();
   }
 
-  static void anUpgradeWithoutAPongTimesOutUnlessItIsClosed() {
+  @Test
+  void anUpgradeWithoutAPongTimesOutUnlessItIsClosed() {
     var peer = new Peer();
     peer.send(ACCEPTANCE);
     peer.timer.advance(Duration.ofSeconds(10));
@@ -162,7 +166,8 @@ final class SocketCarrierTest {
     check(!closed.channel.isOpen() && closed.timer.isIdle(), "nothing is left");
   }
 
-  static void anOversizedMessageFailsBeforeItsBody() {
+  @Test
+  void anOversizedMessageFailsBeforeItsBody() {
     Peer peer = Peer.open();
     peer.send(ByteString.fromHex("00ffffffff"));
     peer.expect("UNAVAILABLE: the node sent a message of type 0 with 4294967295 bytes");
@@ -180,7 +185,8 @@ final class SocketCarrierTest {
     return peer.events;
   }
 
-  static void damagedInputEndsOnceHoweverItIsSplit() {
+  @Test
+  void damagedInputEndsOnceHoweverItIsSplit() {
     byte[] trailers = Bytes.of("grpc-status: 16\r\ngrpc-message: a+b%20%C3%A9\r\n").toByteArray();
     byte[] valid = ACCEPTANCE.concat(READY).concat(PING).concat(credit(7))
         .concat(message(UpgradeReader.FRAME, ResultFrame.newBuilder().addIds(5).build().toByteArray()))

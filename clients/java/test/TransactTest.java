@@ -29,11 +29,12 @@ import java.util.function.Consumer;
 import java.util.function.Function;
 import java.util.stream.IntStream;
 import java.util.stream.Stream;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.extension.ExtendWith;
 
 /** Futures, threads and calls on the client inside the functions of transactions and updates. */
+@ExtendWith(ScriptedNodes.class)
 final class TransactTest {
-  private TransactTest() {}
-
   /** Finds no key, and applies every write. */
   private static void serve(Row row) {
     if (!isTxn(row)) {
@@ -63,7 +64,8 @@ final class TransactTest {
     return task;
   }
 
-  static void theCommitWaitsForTheFuturesInTheResult(ScriptedNode node) {
+  @Test
+  void theCommitWaitsForTheFuturesInTheResult(ScriptedNode node) {
     node.onRow = TransactTest::serve;
     List<Function<Runnable, Object>> forms = List.of(
         TransactTest::later,
@@ -93,7 +95,8 @@ final class TransactTest {
     }
   }
 
-  static void aFailedOrStalledFutureCommitsNothing(ScriptedNode node) {
+  @Test
+  void aFailedOrStalledFutureCommitsNothing(ScriptedNode node) {
     try (NoriClient db = builder(node).connect()) {
       Function<Object, NoriTransaction.Work<Object, RuntimeException>> returning = result -> tx -> {
         tx.put("debit", "");
@@ -116,7 +119,8 @@ final class TransactTest {
     }
   }
 
-  static void aReturnedWriteOrExceptionIsAResult(ScriptedNode node) {
+  @Test
+  void aReturnedWriteOrExceptionIsAResult(ScriptedNode node) {
     node.onRow = TransactTest::serve;
     try (NoriClient db = builder(node).connect()) {
       for (Object result : List.of(Delete.of("key"), List.of(Put.of("key", "")), Txn.create(), new Exception())) {
@@ -128,7 +132,8 @@ final class TransactTest {
     }
   }
 
-  static void aLazyResultIsRefused(ScriptedNode node) {
+  @Test
+  void aLazyResultIsRefused(ScriptedNode node) {
     node.onRow = TransactTest::serve;
     List<Function<NoriTransaction, Object>> forms = List.of(tx -> Stream.of("credit").peek(tx::delete),
         tx -> IntStream.of(1), tx -> List.of(1).iterator(), tx -> List.of(1).spliterator(), NoriTransaction::scan,
@@ -147,7 +152,8 @@ final class TransactTest {
     }
   }
 
-  static void theFunctionMayHandleARefusalOnAnyThread(ScriptedNode node) {
+  @Test
+  void theFunctionMayHandleARefusalOnAnyThread(ScriptedNode node) {
     node.onRow = TransactTest::serve;
     ValueCodec<String> broken = ValueCodec.of(value -> null, text -> null);
     List<Consumer<NoriTransaction>> refused = List.of(tx -> tx.get("hits"), tx -> tx.getAll(List.of("hits")),
@@ -169,7 +175,8 @@ final class TransactTest {
     }
   }
 
-  static void aThreadThatOutlivesTheFunctionPreventsTheCommit(ScriptedNode node) {
+  @Test
+  void aThreadThatOutlivesTheFunctionPreventsTheCommit(ScriptedNode node) {
     try (NoriClient db = builder(node).connect()) {
       var ended = new CompletableFuture<Void>();
       ValueCodec<String> slow = ValueCodec.of(value -> {
@@ -189,7 +196,8 @@ final class TransactTest {
     }
   }
 
-  static void everyFormRefusesEveryCallOfItsOwnClient(ScriptedNode node) {
+  @Test
+  void everyFormRefusesEveryCallOfItsOwnClient(ScriptedNode node) {
     node.onRow = TransactTest::serve;
     try (NoriClient client = builder(node).connect()) {
       NoriClient db = client.withMaxAttempts(3);
@@ -215,7 +223,8 @@ final class TransactTest {
     }
   }
 
-  static void onlyTheFunctionsOwnCallsAreRefused(ScriptedNode node) {
+  @Test
+  void onlyTheFunctionsOwnCallsAreRefused(ScriptedNode node) {
     node.onRow = TransactTest::serve;
     try (NoriClient db = builder(node).connect(); NoriClient other = builder(node).connect();
         NoriSnapshot snapshot = db.snapshot(); var pool = new ForkJoinPool(1)) {
@@ -240,7 +249,8 @@ final class TransactTest {
     }
   }
 
-  static void keepTtlNeedsItsKeyExceptInAnUpdate(ScriptedNode node) {
+  @Test
+  void keepTtlNeedsItsKeyExceptInAnUpdate(ScriptedNode node) {
     Put keep = Put.of("key", "").keepTtl();
     try (NoriClient db = builder(node).connect()) {
       node.onRow = row -> row.reject(row.txn().getChecksCount() > 0 ? Reason.REASON_CHECK : Reason.REASON_ABSENT, 0);
@@ -266,7 +276,8 @@ final class TransactTest {
     return "";
   }
 
-  static void aReadAtTheDeadlineReportsItsCause(ScriptedNode node) {
+  @Test
+  void aReadAtTheDeadlineReportsItsCause(ScriptedNode node) {
     try (NoriClient client = builder(node).connect()) {
       NoriClient db = client.withTimeout(Duration.ofMillis(300));
       for (int reads = 0; reads < 3;) {

@@ -18,14 +18,16 @@ import java.time.Instant;
 import java.util.Collections;
 import java.util.List;
 import java.util.Optional;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.extension.ExtendWith;
 
 /** Transactions, counters, touches and expiries. */
+@ExtendWith(ScriptedNodes.class)
 final class TxnTest {
   private static final Optional<Instant> EXPIRY = Optional.of(Instant.ofEpochMilli(7));
 
-  private TxnTest() {}
-
-  static void aTransactionIsRetriedWithItsIdentityAndNamesItsFailure(ScriptedNode node) {
+  @Test
+  void aTransactionIsRetriedWithItsIdentityAndNamesItsFailure(ScriptedNode node) {
     try (NoriClient db = builder(node).connect()) {
       var result = db.txnAsync(Txn.create().check(Check.present("a")).write(Delete.of("b"), Increment.of("c").max(0)));
       Row first = node.next();
@@ -41,7 +43,8 @@ final class TxnTest {
     }
   }
 
-  static void aTransactionWithoutWritesIsARead(ScriptedNode node) {
+  @Test
+  void aTransactionWithoutWritesIsARead(ScriptedNode node) {
     try (NoriClient db = builder(node).connect()) {
       var result = db.txnAsync(Txn.create().read("a", "b"));
       Row row = node.next();
@@ -61,7 +64,8 @@ final class TxnTest {
     }
   }
 
-  static void incrementsAndTouchesConvertTheirResults(ScriptedNode node) {
+  @Test
+  void incrementsAndTouchesConvertTheirResults(ScriptedNode node) {
     try (NoriClient db = builder(node).connect()) {
       for (Code code : List.of(Code.NOT_A_NUMBER, Code.OUT_OF_RANGE)) {
         var increment = db.incrementAsync("key");
@@ -80,7 +84,8 @@ final class TxnTest {
     }
   }
 
-  static void invalidAndEmptyTransactionsAreNotSent(ScriptedNode node) {
+  @Test
+  void invalidAndEmptyTransactionsAreNotSent(ScriptedNode node) {
     try (NoriClient db = builder(node).connect()) {
       Txn empty = Txn.create();
       check(db.txn(empty).isCommitted(), "an empty transaction succeeds");
@@ -96,7 +101,8 @@ final class TxnTest {
     }
   }
 
-  static void getsAndScansReturnTheExpiry(ScriptedNode node) {
+  @Test
+  void getsAndScansReturnTheExpiry(ScriptedNode node) {
     try (NoriClient db = builder(node).connect()) {
       node.onRow = row -> row.send(0, ResultFrame.newBuilder().addValues(Bytes.of("")).addExpiryRows(0)
           .addExpiriesMs(7));

@@ -17,11 +17,12 @@ import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.function.Consumer;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.extension.ExtendWith;
 
 /** Tests when the client asks for the upgrade. The shared scenarios test the move. */
+@ExtendWith(ScriptedNodes.class)
 final class UpgradeTest {
-  private UpgradeTest() {}
-
   /** Runs in another class loader, because gRPC's global configuration cannot be undone. */
   public static final class ConfiguredApplication implements Consumer<String> {
     @Override
@@ -35,13 +36,15 @@ final class UpgradeTest {
     return ScriptedNode.header(Checks.take(node.streams), "norikv-upgrade-notices") != null;
   }
 
-  static void theOptionTurnsItOff(ScriptedNode on, ScriptedNode off) {
+  @Test
+  void theOptionTurnsItOff(ScriptedNode on, ScriptedNode off) {
     Checks.builder(on).connect().close();
     Checks.builder(off).pipelineUpgrade(false).connect().close();
     check(wasAsked(on) && !wasAsked(off), "only the default asks for an offer");
   }
 
-  static void globalInterceptorsAreNotBypassed(ScriptedNode node) throws Exception {
+  @Test
+  void globalInterceptorsAreNotBypassed(ScriptedNode node) throws Exception {
     var urls = new ArrayList<URL>();
     for (String entry : System.getProperty("java.class.path").split(File.pathSeparator)) {
       urls.add(Path.of(entry).toUri().toURL());
@@ -55,7 +58,8 @@ final class UpgradeTest {
   }
 
   /** The upgrade relies on this. */
-  static void grpcIgnoresTheProxySettingsOfTheJvm(ScriptedNode node, ScriptedNode notAProxy) {
+  @Test
+  void grpcIgnoresTheProxySettingsOfTheJvm(ScriptedNode node, ScriptedNode notAProxy) {
     ProxySelector original = ProxySelector.getDefault();
     var proxy = new Proxy(Proxy.Type.HTTP, new InetSocketAddress("127.0.0.1", notAProxy.port));
     ProxySelector.setDefault(new ProxySelector() {

@@ -25,13 +25,14 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.Consumer;
 import java.util.stream.Stream;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.extension.ExtendWith;
 
 /** What is specific to Java in snapshots and callback transactions. The conformance suite has the rest. */
+@ExtendWith(ScriptedNodes.class)
 final class ViewTest {
   private static final ByteString VIEW = Bytes.of("view");
   private static final Duration RENEWAL = Duration.ofMillis(SnapshotView.RENEW_MS);
-
-  private ViewTest() {}
 
   /** Finds no key for a get, and one entry for each page of an endless scan. */
   private static void serve(Row row) {
@@ -69,7 +70,8 @@ final class ViewTest {
     return tx;
   }
 
-  static void aWrappedConflictCausesARerunAndACheckedExceptionPropagates(ScriptedNode node) {
+  @Test
+  void aWrappedConflictCausesARerunAndACheckedExceptionPropagates(ScriptedNode node) {
     node.onRow = row -> row.refuse(Code.CONFLICT);
     var runs = new AtomicInteger();
     try (NoriClient db = builder(node).connect()) {
@@ -83,7 +85,8 @@ final class ViewTest {
     }
   }
 
-  static void anInterruptPreventsTheCommitAndTheRerun(ScriptedNode node) {
+  @Test
+  void anInterruptPreventsTheCommitAndTheRerun(ScriptedNode node) {
     node.onRow = row -> row.refuse(Code.CONFLICT);
     try (NoriClient db = builder(node).connect()) {
       fails(Code.CANCELLED, () -> db.transactVoid(tx -> {
@@ -100,7 +103,8 @@ final class ViewTest {
     }
   }
 
-  static void cancellingATransactionReportsWhetherItMayHaveCommitted(ScriptedNode node) {
+  @Test
+  void cancellingATransactionReportsWhetherItMayHaveCommitted(ScriptedNode node) {
     try (NoriClient db = builder(node).connect()) {
       var gate = new CompletableFuture<Void>();
       var started = new CompletableFuture<NoriTransaction>();
@@ -121,7 +125,8 @@ final class ViewTest {
     }
   }
 
-  static void aStalledFunctionDoesNotDelayItsFuture(ScriptedNode node) {
+  @Test
+  void aStalledFunctionDoesNotDelayItsFuture(ScriptedNode node) {
     var gate = new CompletableFuture<Void>();
     NoriClient db = builder(node).connect();
     fails(Code.DEADLINE_EXCEEDED, db.withTimeout(Duration.ofMillis(50)).transactAsync(tx -> gate.get()));
@@ -134,7 +139,8 @@ final class ViewTest {
     gate.complete(null);
   }
 
-  static void aCommitCoversOnlyThePagesThatWereReached(ScriptedNode node) {
+  @Test
+  void aCommitCoversOnlyThePagesThatWereReached(ScriptedNode node) {
     serveReads(node);
     try (NoriClient db = builder(node).connect()) {
       var result = db.transactAsync(tx -> {
@@ -154,7 +160,8 @@ final class ViewTest {
     }
   }
 
-  static void aSnapshotEndsWithItsScanOrClient(ScriptedNode node) {
+  @Test
+  void aSnapshotEndsWithItsScanOrClient(ScriptedNode node) {
     serveReads(node);
     NoriClient db = builder(node).connect();
     Scan scan = db.scan();
@@ -181,7 +188,8 @@ final class ViewTest {
     fails(Code.CLIENT_CLOSED, snapshot.getAsync("key"));
   }
 
-  static void aSnapshotEndsWithTheTerminalOperationOfItsStream(ScriptedNode node) {
+  @Test
+  void aSnapshotEndsWithTheTerminalOperationOfItsStream(ScriptedNode node) {
     serveReads(node);
     List<Consumer<Stream<Entry>>> forms = List.of(Stream::findFirst, entries -> entries.anyMatch(entry -> true),
         entries -> entries.sequential().map(Entry::key).limit(2).toList(),
@@ -208,7 +216,8 @@ final class ViewTest {
     throw NoriException.cancelled();
   }
 
-  static void aSnapshotIsClosedAfterACancelledOpeningOrAFailedPage(ScriptedNode node) {
+  @Test
+  void aSnapshotIsClosedAfterACancelledOpeningOrAFailedPage(ScriptedNode node) {
     try (NoriClient db = builder(node).connect()) {
       db.snapshotAsync().cancel(true);
       serve(node.next());
@@ -235,7 +244,8 @@ final class ViewTest {
     }
   }
 
-  static void aScanRenewsItsSnapshotUntilItIsAbandoned(ScriptedNode node) {
+  @Test
+  void aScanRenewsItsSnapshotUntilItIsAbandoned(ScriptedNode node) {
     node.onRow = ViewTest::serve;
     try (NoriClient db = builder(node).connect()) {
       var timer = new VirtualTimer(db);
@@ -256,7 +266,8 @@ final class ViewTest {
     }
   }
 
-  static void aDeleteByComputeIsConditional(ScriptedNode node) {
+  @Test
+  void aDeleteByComputeIsConditional(ScriptedNode node) {
     try (NoriClient db = builder(node).connect()) {
       var result = db.computeAsync("key",
           found -> found.orElseThrow().value().equals("old") ? UpdateAction.delete() : UpdateAction.keep());
@@ -270,7 +281,8 @@ final class ViewTest {
     }
   }
 
-  static void codecErrorsHaveTheKey() {
+  @Test
+  void codecErrorsHaveTheKey() {
     ValueCodec<Integer> codec = ValueCodec.of(number -> {
       throw new IOException("unsupported");
     }, text -> null);

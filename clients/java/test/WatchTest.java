@@ -16,11 +16,12 @@ import java.util.Optional;
 import java.util.concurrent.atomic.AtomicReference;
 import java.util.concurrent.locks.LockSupport;
 import java.util.stream.Stream;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.extension.ExtendWith;
 
 /** Watches. Their silence is measured in virtual time. */
+@ExtendWith(ScriptedNodes.class)
 final class WatchTest {
-  private WatchTest() {}
-
   private static Watcher open(NoriClient db) {
     return db.watch().key("key").open(new VirtualTimer(db));
   }
@@ -31,7 +32,8 @@ final class WatchTest {
         && batch.changes().stream().map(Change::kind).toList().equals(List.of(kinds)), cursor + ", not " + batch);
   }
 
-  static void aWatchResumesAndReportsEachInterruptionOnce(ScriptedNode node) {
+  @Test
+  void aWatchResumesAndReportsEachInterruptionOnce(ScriptedNode node) {
     try (NoriClient db = builder(node).connect()) {
       Watcher watcher = db.watch().allKeys().withInitial().open(new VirtualTimer(db));
       node.nextFeed().fail(Code.UNAVAILABLE);
@@ -65,7 +67,8 @@ final class WatchTest {
     }
   }
 
-  static void silenceCountsOnlyWhileWaitingAndItsLimitDoubles(ScriptedNode node) {
+  @Test
+  void silenceCountsOnlyWhileWaitingAndItsLimitDoubles(ScriptedNode node) {
     try (NoriClient db = builder(node).connect()) {
       var timer = new VirtualTimer(db);
       Watcher watcher = db.watch().key("key").progressInterval(Duration.ofSeconds(1)).open(timer);
@@ -116,7 +119,8 @@ final class WatchTest {
     }
   }
 
-  static void aSlowFirstCallIsKeptUntilEitherResponds(ScriptedNode node) {
+  @Test
+  void aSlowFirstCallIsKeptUntilEitherResponds(ScriptedNode node) {
     try (NoriClient db = builder(node).connect()) {
       Hedged hedged = Hedged.open(db, node);
       hedged.expectFrom(hedged.first);
@@ -140,7 +144,8 @@ final class WatchTest {
     }
   }
 
-  static void aNewWatchLeavesAFrozenNode(ScriptedNode one, ScriptedNode two) {
+  @Test
+  void aNewWatchLeavesAFrozenNode(ScriptedNode one, ScriptedNode two) {
     try (NoriClient db = builder(one, two).connect()) {
       var frozen = new AtomicReference<ScriptedNode>();
       one.onFeed = two.onFeed = feed -> {
@@ -154,7 +159,8 @@ final class WatchTest {
     }
   }
 
-  static void anExpiryIsADelete(ScriptedNode node) {
+  @Test
+  void anExpiryIsADelete(ScriptedNode node) {
     try (NoriClient db = builder(node).connect()) {
       Watcher watcher = db.watch().key("key").open(new VirtualTimer(db));
       Feed feed = node.nextFeed();
@@ -169,7 +175,8 @@ final class WatchTest {
     }
   }
 
-  static void openReturnsOnlyOnceTheWatchHasItsPosition(ScriptedNode node) {
+  @Test
+  void openReturnsOnlyOnceTheWatchHasItsPosition(ScriptedNode node) {
     try (NoriClient db = builder(node).connect()) {
       var opened = new AtomicReference<Watcher>();
       var call = Checks.inThread(() -> opened.set(db.watch().key("key").open()));
@@ -191,7 +198,8 @@ final class WatchTest {
     }
   }
 
-  static void aBatchIsNotSyncedOnceItsStreamHasFailed(ScriptedNode node) {
+  @Test
+  void aBatchIsNotSyncedOnceItsStreamHasFailed(ScriptedNode node) {
     try (NoriClient db = builder(node).connect()) {
       var timer = new VirtualTimer(db);
       Watcher watcher = db.watch().key("key").open(timer);
@@ -204,8 +212,21 @@ final class WatchTest {
     }
   }
 
-  static void aWatchEndsWhenOnlyAForeignClusterResponds(ScriptedNode node, ScriptedNode down) {
-    down.close();
+  @Test
+  void aWatchUsesTheConnectionOfOneThatHasJustEnded(ScriptedNode node) {
+    try (NoriClient db = builder(node).connect()) {
+      Watcher first = db.watch().key("key").withInitial().open();
+      node.nextFeed();
+      first.close();
+      db.watch().key("key").withInitial().open();
+      node.nextFeed();
+      check(node.feedPeers.size() == 1, "the same connection");
+    }
+  }
+
+  @Test
+  void aWatchEndsWhenOnlyAForeignClusterResponds(ScriptedNode node, ScriptedNode down) {
+    down.stop();
     try (NoriClient db = builder(node, down).connect()) {
       var timer = new VirtualTimer(db);
       Watcher watcher = db.watch().key("key").open(timer);
@@ -228,13 +249,15 @@ final class WatchTest {
     }
   }
 
-  static void theFirstBatchHasADeadline(ScriptedNode node) {
+  @Test
+  void theFirstBatchHasADeadline(ScriptedNode node) {
     try (NoriClient db = builder(node).connect()) {
       fails(Code.DEADLINE_EXCEEDED, open(db.withTimeout(Duration.ofMillis(20))).nextAsync());
     }
   }
 
-  static void anAbandonedWaitLosesNoBatch(ScriptedNode node) {
+  @Test
+  void anAbandonedWaitLosesNoBatch(ScriptedNode node) {
     NoriClient db = builder(node).connect();
     Watcher watcher = open(db);
     Feed feed = node.nextFeed();
@@ -269,7 +292,8 @@ final class WatchTest {
     eventually("closing the client cancels the call", otherFeed.stream()::isCancelled);
   }
 
-  static void aStalledWatchBlocksNoOtherAndManyShareConnections(ScriptedNode node) {
+  @Test
+  void aStalledWatchBlocksNoOtherAndManyShareConnections(ScriptedNode node) {
     try (NoriClient db = builder(node).connect()) {
       Watcher stalled = open(db);
       Feed feed = node.nextFeed();
@@ -285,7 +309,8 @@ final class WatchTest {
     }
   }
 
-  static void eachCallHasTheClusterIdAndAFreshToken(ScriptedNode node) {
+  @Test
+  void eachCallHasTheClusterIdAndAFreshToken(ScriptedNode node) {
     var token = new AtomicReference<>("first");
     try (NoriClient db = builder(node).token(token::get).connect()) {
       Watcher watcher = open(db);
@@ -301,7 +326,8 @@ final class WatchTest {
     }
   }
 
-  static void invalidWatchesAndResponsesFail(ScriptedNode node) {
+  @Test
+  void invalidWatchesAndResponsesFail(ScriptedNode node) {
     try (NoriClient db = builder(node).connect()) {
       Watch watch = db.watch();
       for (Watch invalid : List.of(watch, watch.key(""), watch.prefix(new byte[1_025]),

@@ -14,14 +14,15 @@ import java.net.InetAddress;
 import java.net.ServerSocket;
 import java.util.List;
 import java.util.stream.Stream;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.extension.ExtendWith;
 
 /** Routing to the workers of a configured node. */
+@ExtendWith(ScriptedNodes.class)
 final class WorkersTest {
   /** Keys in the shards 0, 1 and 2 of 3. */
   private static final List<String> KEYS = List.of("user:42", "a", "order:456");
   private static final List<String> MEMBERS = List.of("n1", "n1~1", "n2~1");
-
-  private WorkersTest() {}
 
   /** A view in which the member at each address leads one shard. */
   private static ClusterView.Builder view(ScriptedNode main, String... addresses) {
@@ -58,7 +59,8 @@ final class WorkersTest {
     eventually("shard " + shard + " goes to " + node.address, () -> goesTo(db, shard, node));
   }
 
-  static void operationsGoToTheWorkersOfAConfiguredNodeWhileTheViewListsThem(ScriptedNode main, ScriptedNode first,
+  @Test
+  void operationsGoToTheWorkersOfAConfiguredNodeWhileTheViewListsThem(ScriptedNode main, ScriptedNode first,
       ScriptedNode second, ScriptedNode stranger) {
     try (NoriClient db = connect(main, first, second, stranger)) {
       publish(view(main, first.address, second.address, stranger.address), main, first, second);
@@ -79,7 +81,8 @@ final class WorkersTest {
     }
   }
 
-  static void onlyWorkersOnTheEndpointsHostAreDialed(ScriptedNode main, ScriptedNode first, ScriptedNode second) {
+  @Test
+  void onlyWorkersOnTheEndpointsHostAreDialed(ScriptedNode main, ScriptedNode first, ScriptedNode second) {
     try (NoriClient db = connect(main, first, second)) {
       publish(view(main, first.address, "127.0.0.2:" + second.port), main, first);
       awaitRoute(db, 0, first);
@@ -87,7 +90,8 @@ final class WorkersTest {
     }
   }
 
-  static void aSingleProcessBehindAPublishedPortIsNotDialed(ScriptedNode main, ScriptedNode own) {
+  @Test
+  void aSingleProcessBehindAPublishedPortIsNotDialed(ScriptedNode main, ScriptedNode own) {
     main.onRow = row -> row.found(main.address);
     try (NoriClient db = builder(main).connect()) {
       main.publish(view(main, own.address));
@@ -96,7 +100,8 @@ final class WorkersTest {
     }
   }
 
-  static void aSilentOrForeignWorkerPortDelaysNothing(ScriptedNode main, ScriptedNode successor) throws IOException {
+  @Test
+  void aSilentOrForeignWorkerPortDelaysNothing(ScriptedNode main, ScriptedNode successor) throws IOException {
     successor.clusterId = ScriptedNode.SUCCESSOR;
     try (var silent = new ServerSocket(0, 1, InetAddress.getByName("127.0.0.1"));
         NoriClient db = connect(main, successor)) {
@@ -110,7 +115,8 @@ final class WorkersTest {
     }
   }
 
-  static void anOperationOnAFailingWorkerMovesToTheEndpoint(ScriptedNode main, ScriptedNode first,
+  @Test
+  void anOperationOnAFailingWorkerMovesToTheEndpoint(ScriptedNode main, ScriptedNode first,
       ScriptedNode second) {
     try (NoriClient db = connect(main, first, second)) {
       publish(view(main, first.address, second.address), main, first, second);
@@ -125,7 +131,7 @@ final class WorkersTest {
       second.onRow = second.rows::add;
       var put = db.putAsync(KEYS.get(1), "value");
       long sequence = second.next().sequence();
-      second.close();
+      second.stop();
       ScriptedNode.Row retry = main.next();
       check(retry.sequence() == sequence, "the retry is the same write");
       retry.succeed();

@@ -47,15 +47,16 @@ final class Bytes {
     return unixMs == 0 ? Optional.empty() : Optional.of(Instant.ofEpochMilli(unixMs));
   }
 
+  /** Rounds up, so that a positive duration stays positive. */
   static long millis(String name, Duration duration) {
     long millis;
     try {
-      millis = duration.toMillis();
+      millis = duration.plusNanos(Time.MS - 1).toMillis();
     } catch (ArithmeticException e) {
       millis = Long.MAX_VALUE;
     }
     if (millis >= 1 && millis < 1L << 53) return millis;
-    throw NoriException.invalid("The " + name + " is " + duration + "; it must be at least 1 ms and below 2^53 ms");
+    throw NoriException.invalid("The " + name + " is " + duration + "; it must be positive and below 2^53 ms");
   }
 
   /** A longer timeout than the protocol allows, such as that of {@code ChronoUnit.FOREVER}, becomes its 49 days. */

@@ -16,32 +16,50 @@ import java.util.concurrent.atomic.AtomicBoolean;
  * queued, one more worker is always starting, so a blocked task delays no other.
  */
 final class Callbacks {
-  private static final Executor WORKERS = new ThreadPoolExecutor(0, Integer.MAX_VALUE, 10, TimeUnit.SECONDS,
-      new SynchronousQueue<>(), new DefaultThreadFactory("norikv-worker", true));
-  private static final Queue<Runnable> TASKS = new ConcurrentLinkedQueue<>();
-  private static final AtomicBoolean IS_WORKER_STARTING = new AtomicBoolean();
+  private static final Callbacks VIRTUAL = new Callbacks(task -> Thread.ofVirtual().name("norikv").start(task));
+  private static final Callbacks PLATFORM = new Callbacks(new ThreadPoolExecutor(0, Integer.MAX_VALUE, 10,
+      TimeUnit.SECONDS, new SynchronousQueue<>(), new DefaultThreadFactory("norikv-worker", true)));
 
-  private Callbacks() {}
+  private final Executor workers;
+  private final Queue<Runnable> tasks = new ConcurrentLinkedQueue<>();
+  private final AtomicBoolean isWorkerStarting = new AtomicBoolean();
 
+  private Callbacks(Executor workers) {
+    this.workers = workers;
+  }
+
+  /** Runs a task on a virtual thread. */
   static void execute(Runnable task) {
-    TASKS.add(task);
+    VIRTUAL.add(task);
+  }
+
+  /**
+   * Runs a task on a platform thread. Virtual threads are not preempted, so busy ones of the application could
+   * otherwise delay a reconnect, or the news that a lock is lost.
+   */
+  static void executeUrgently(Runnable task) {
+    PLATFORM.add(task);
+  }
+
+  private void add(Runnable task) {
+    tasks.add(task);
     startWorker();
   }
 
-  private static void startWorker() {
-    if (IS_WORKER_STARTING.get() || !IS_WORKER_STARTING.compareAndSet(false, true)) return;
+  private void startWorker() {
+    if (isWorkerStarting.get() || !isWorkerStarting.compareAndSet(false, true)) return;
     try {
-      WORKERS.execute(Callbacks::work);
+      workers.execute(this::work);
     } catch (OutOfMemoryError threadLimit) {
       // The existing workers, or the worker of the next task, run the queue.
-      IS_WORKER_STARTING.set(false);
+      isWorkerStarting.set(false);
     }
   }
 
-  private static void work() {
-    IS_WORKER_STARTING.set(false);
-    for (Runnable task = TASKS.poll(); task != null; task = TASKS.poll()) {
-      if (!TASKS.isEmpty()) startWorker();
+  private void work() {
+    isWorkerStarting.set(false);
+    for (Runnable task = tasks.poll(); task != null; task = tasks.poll()) {
+      if (!tasks.isEmpty()) startWorker();
       task.run();
       // An interrupt that one callback has left must not cancel the calls of the next.
       Thread.interrupted();

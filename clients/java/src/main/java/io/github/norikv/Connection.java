@@ -6,7 +6,6 @@ import io.github.norikv.v1.ClusterView;
 import io.github.norikv.v1.KvGrpc;
 import io.github.norikv.v1.MetaGrpc;
 import io.github.norikv.v1.NodeRole;
-import io.github.norikv.v1.NodeState;
 import io.github.norikv.v1.OperationFrame;
 import io.github.norikv.v1.ResultFrame;
 import io.github.norikv.v1.WatchClusterRequest;
@@ -227,15 +226,6 @@ final class Connection {
     }
 
     private void openStreamIfAccepted(ClusterView first) {
-      // A member before 0.7.0 would ignore options. No node of revision 4 serves beside one.
-      for (var member : first.getNodesList()) {
-        boolean isOld = first.getProtocolRevision() < 4 && member.getVersion().matches("0\\.[0-6]\\..*");
-        if (isOld && member.getState() == NodeState.NODE_STATE_ALIVE) {
-          close(new NoriException(Code.CLUSTER_MISMATCH, member.getNodeId() + " runs " + member.getVersion()
-              + "; this client needs 0.7.0 or later. Upgrade the nodes first", null));
-          return;
-        }
-      }
       var id = ClusterId.of(first.getClusterId());
       if (!dispatcher.nodes.accept(Connection.this, id)) return;
       clusterId = first.getClusterId();

@@ -162,6 +162,7 @@ final class Dispatcher {
       readInbox();
       for (Operation<?> operation : List.copyOf(pending)) fail(operation, NoriException.closed());
       nodes.closeAll(NoriException.closed());
+      watches.disconnect();
       loop.stop();
     });
   }

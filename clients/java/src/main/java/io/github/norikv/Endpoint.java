@@ -37,7 +37,7 @@ final class Endpoint {
         || nodes.stream().anyMatch(node -> node.isDown() || node.failure != null || node.replacer.isDialing());
     if (isStale && !isResolving && (!isResolved() || now - resolvedAt >= RESOLVE_INTERVAL)) {
       isResolving = true;
-      Callbacks.execute(() -> {
+      Callbacks.executeUrgently(() -> {
         List<InetSocketAddress> found = lookUp();
         loop.execute(() -> resolved(found));
       });

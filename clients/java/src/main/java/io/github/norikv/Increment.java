@@ -75,7 +75,7 @@ public final class Increment implements TxnWrite {
   /**
    * Makes the key expire if this increment creates it. An existing key keeps its expiry.
    *
-   * @param ttl the time to live; at least 1 ms
+   * @param ttl the time to live, which is rounded up to whole milliseconds
    * @return a copy with this TTL
    */
   public Increment ttl(Duration ttl) {

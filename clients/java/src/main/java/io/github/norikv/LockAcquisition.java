@@ -17,7 +17,6 @@ import org.jspecify.annotations.Nullable;
  * <ol>
  * <li>Claim the key. If that succeeds after more than a third of the TTL, renew before returning.
  * <li>After a rejection with a ticket, poll: the leader holds each further claim until it is this waiter's turn.
- * <li>After one without a ticket, pause. A cluster of 0.7.0 that is held at a low feature level has no queues.
  * <li>To give up, leave the queue. The claim in flight continues, so that a lock that it acquires can be released.
  * </ol>
  *
@@ -196,13 +195,11 @@ final class LockAcquisition<R> {
     if (whenHeld != null) {
       end();
       Callbacks.execute(() -> future.settle(whenHeld, null));
-    } else if (ticket != 0) {
-      if (place == null) place = polls.join(calls.request().key, ticket, this::unpark);
-      if (wasShortPoll) pause = timer.schedule(this::claim, SHORT_POLL_INTERVAL);
-      else claim();
-    } else {
-      pause = timer.schedule(this::claim, SHORT_POLL_INTERVAL);
+      return;
     }
+    if (place == null && ticket != 0) place = polls.join(calls.request().key, ticket, this::unpark);
+    if (wasShortPoll) pause = timer.schedule(this::claim, SHORT_POLL_INTERVAL);
+    else claim();
   }
 
   private void unpark() {
@@ -236,10 +233,7 @@ final class LockAcquisition<R> {
     vacatePlace();
     if (mustLeave) {
       mustLeave = false;
-      calls.claim(lockWait().setLeave(true).build(), counted((result, failure) -> {
-        // A node without queues takes it for an ordinary claim.
-        if (failure == null && result.isCommitted()) release(result.writes().get(0).version());
-      }));
+      calls.claim(lockWait().setLeave(true).build(), counted((result, failure) -> {}));
     }
     if (requests == 0) finished.complete(null);
   }

@@ -92,7 +92,7 @@ final class Node {
   void newConnection(Consumer<Connection> onCreated, Consumer<NoriException> onFailed) {
     EventLoop loop = dispatcher.loop;
     // Reading the token and setting up TLS may block.
-    Callbacks.execute(() -> {
+    Callbacks.executeUrgently(() -> {
       try {
         String token = security.currentToken();
         ManagedChannel channel =

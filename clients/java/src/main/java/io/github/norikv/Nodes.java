@@ -86,7 +86,7 @@ final class Nodes {
   private void checkToken() {
     tokenCheckAt = Long.MAX_VALUE;
     List<Connection> open = List.copyOf(connections);
-    Callbacks.execute(() -> {
+    Callbacks.executeUrgently(() -> {
       try {
         String token = security.currentToken();
         dispatcher.loop.execute(() -> open.stream().filter(each -> !token.equals(each.token))

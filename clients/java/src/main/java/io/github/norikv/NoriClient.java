@@ -543,7 +543,7 @@ public final class NoriClient implements AutoCloseable {
   }
 
   /**
-   * Changes a key asynchronously. The function runs on a thread of the client. See {@link #update(Update)}.
+   * Changes a key asynchronously. The function runs on a virtual thread. See {@link #update(Update)}.
    *
    * @param update the key, function and time to live
    * @return a future of the stored entry
@@ -580,7 +580,7 @@ public final class NoriClient implements AutoCloseable {
   }
 
   /**
-   * Updates, deletes or keeps a key asynchronously. The function runs on a thread of the client.
+   * Updates, deletes or keeps a key asynchronously. The function runs on a virtual thread.
    *
    * @param key the key
    * @param change chooses the action from the entry, which is empty if the key does not exist
@@ -591,7 +591,7 @@ public final class NoriClient implements AutoCloseable {
   }
 
   /**
-   * Updates, deletes or keeps a binary key asynchronously. The function runs on a thread of the client.
+   * Updates, deletes or keeps a binary key asynchronously. The function runs on a virtual thread.
    *
    * @param key the key
    * @param change chooses the action from the entry, which is empty if the key does not exist
@@ -656,7 +656,7 @@ public final class NoriClient implements AutoCloseable {
   }
 
   /**
-   * Runs {@link #transact} on a thread of the client. Up to 256 calls run at a time, and the others wait within their
+   * Runs {@link #transact} on a virtual thread. Up to 256 calls run at a time, and the others wait within their
    * timeouts. Cancelling the future prevents a commit that has not been sent.
    *
    * @param <R> the function's result
@@ -765,7 +765,7 @@ public final class NoriClient implements AutoCloseable {
    * Gives a key a new time to live, and keeps its value and version.
    *
    * @param key the key
-   * @param ttl the time to live from now; at least 1 ms
+   * @param ttl the time to live from now, which is rounded up to whole milliseconds
    * @return false if the key does not exist
    */
   public boolean touch(String key, Duration ttl) {
@@ -786,7 +786,7 @@ public final class NoriClient implements AutoCloseable {
    * Gives a key a new time to live asynchronously.
    *
    * @param key the key
-   * @param ttl the time to live from now; at least 1 ms
+   * @param ttl the time to live from now, which is rounded up to whole milliseconds
    * @return a future of whether the key exists
    */
   public CompletableFuture<Boolean> touchAsync(String key, Duration ttl) {

@@ -115,7 +115,7 @@ public final class NoriLock implements AutoCloseable {
 
   private void lose() {
     if (isLost.getAndSet(true)) return;
-    Callbacks.execute(() -> lost.complete(null));
+    Callbacks.executeUrgently(() -> lost.complete(null));
     calls.dispatcher().loop.execute(() -> {
       renewal.cancel();
       clockCheck.cancel();

@@ -197,7 +197,7 @@ public final class NoriTransaction extends ReadView {
    * Renews a key. If it is absent, the commit fails with {@link NoriException.Code#VERSION_MISMATCH}.
    *
    * @param key the key
-   * @param ttl the time to live from the commit; at least 1 ms
+   * @param ttl the time to live from the commit, which is rounded up to whole milliseconds
    */
   public void touch(String key, Duration ttl) {
     buffer(() -> Touch.of(key, ttl));

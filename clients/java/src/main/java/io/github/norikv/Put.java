@@ -100,7 +100,7 @@ public final class Put implements Write {
   /**
    * Makes the key expire.
    *
-   * @param ttl the time to live; at least 1 ms
+   * @param ttl the time to live, which is rounded up to whole milliseconds
    * @return a copy with this TTL
    */
   public Put ttl(Duration ttl) {

@@ -24,7 +24,7 @@ public final class Touch implements TxnWrite {
    * Creates a touch that sets a new time to live.
    *
    * @param key the key
-   * @param ttl the time to live from now; at least 1 ms
+   * @param ttl the time to live from now, which is rounded up to whole milliseconds
    * @return the request
    */
   public static Touch of(String key, Duration ttl) {
@@ -35,7 +35,7 @@ public final class Touch implements TxnWrite {
    * Creates a touch that sets a new time to live for a binary key.
    *
    * @param key the key
-   * @param ttl the time to live from now; at least 1 ms
+   * @param ttl the time to live from now, which is rounded up to whole milliseconds
    * @return the request
    */
   public static Touch of(byte[] key, Duration ttl) {

@@ -3,7 +3,6 @@ package io.github.norikv;
 import com.google.protobuf.ByteString;
 import io.github.norikv.NoriException.Code;
 import io.github.norikv.v1.TxnResponse;
-import io.grpc.netty.shaded.io.netty.util.concurrent.DefaultThreadFactory;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.LinkedBlockingQueue;
 import java.util.concurrent.ThreadLocalRandom;
@@ -62,7 +61,7 @@ final class TransactLoop implements TransactRun.Sender {
   /** The threads for the asynchronous calls of one client. An idle pool has none, so it needs no shutdown. */
   static ThreadPoolExecutor newThreads() {
     var threads = new ThreadPoolExecutor(THREADS_MAX, THREADS_MAX, 1, TimeUnit.SECONDS, new LinkedBlockingQueue<>(),
-        new DefaultThreadFactory("norikv-transact", true));
+        Thread.ofVirtual().name("norikv-transact").factory());
     threads.allowCoreThreadTimeOut(true);
     return threads;
   }

@@ -72,7 +72,7 @@ public final class UpdateAction {
   /**
    * Makes the key of a put expire. Without this or {@link #persist}, it keeps its expiry.
    *
-   * @param ttl the time to live; at least 1 ms
+   * @param ttl the time to live, which is rounded up to whole milliseconds
    * @return a copy with this TTL
    */
   public UpdateAction ttl(Duration ttl) {

@@ -67,7 +67,7 @@ final class Upgrades {
     String authority = security.authority(node.endpoint);
     String request = request(authority, offer, headers);
     // Setting up TLS may block.
-    Callbacks.execute(() -> {
+    Callbacks.executeUrgently(() -> {
       try {
         SslContext tls = newTlsContext();
         loop.execute(() -> {

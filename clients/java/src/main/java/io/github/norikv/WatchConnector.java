@@ -12,9 +12,9 @@ import org.jspecify.annotations.Nullable;
 /**
  * Starts the calls of watches, on channels that carry no operations. Event loop only.
  *
- * <p>A call goes only to a node that has a ready {@link Connection}, which vouches for its cluster, release
- * and health. gRPC refills a connection's flow control window whether or not its streams are read, so a stalled watch
- * does not block the others on its channel.
+ * <p>A call goes only to a node that has a ready {@link Connection}, which vouches for its cluster and health.
+ * gRPC refills a connection's flow control window whether or not its streams are read, so a stalled watch does
+ * not block the others on its channel.
  */
 final class WatchConnector {
   /** A node accepts 256 per connection. The rest is for cancelled streams that it has not released yet. */
@@ -30,8 +30,10 @@ final class WatchConnector {
   /** One channel to each node has windows that fill a long link. It takes few calls, which bounds their memory. */
   private static final int WIDE_WINDOW_BYTES = 4 << 20;
   private static final int WIDE_CALLS_MAX = 16;
+  /** How long a wide channel outlives its last call. Connecting costs more than a small initial state. */
+  private static final long IDLE_MAX = 5_000 * Time.MS;
 
-  /** A connection for watches. It is closed with its last call. */
+  /** A connection for watches. */
   static final class Channel {
     final Node node;
     final ManagedChannel grpc;
@@ -40,6 +42,7 @@ final class WatchConnector {
     final long openedAt = Time.now();
     private final boolean isWide;
     private int calls;
+    private Timer.Task idleTimeout = Timer.Task.NONE;
 
     private Channel(Node node, ManagedChannel grpc, boolean isWide) {
       this.node = node;
@@ -114,16 +117,20 @@ final class WatchConnector {
 
   void release(Channel channel) {
     if (--channel.calls > 0) return;
+    if (channel.isRetired || !channel.isWide) close(channel);
+    else channel.idleTimeout = dispatcher.loop.schedule(() -> close(channel), IDLE_MAX);
+  }
+
+  private void close(Channel channel) {
+    channel.isRetired = true;
+    channel.idleTimeout.cancel();
     channels.remove(channel);
     channel.grpc.shutdownNow();
   }
 
   /** Ends all calls. Their watches connect again. */
   void disconnect() {
-    for (Channel channel : List.copyOf(channels)) {
-      channel.isRetired = true;
-      channel.grpc.shutdownNow();
-    }
+    List.copyOf(channels).forEach(this::close);
   }
 
   void tick(long now, Nodes.@Nullable Refusal refusal) {
@@ -158,7 +165,7 @@ final class WatchConnector {
   /** One fetch serves all streams that are due. It may block, so it runs outside the event loop. */
   private void fetchToken(List<WatchStream> streams) {
     isFetchingToken = true;
-    Callbacks.execute(() -> {
+    Callbacks.executeUrgently(() -> {
       try {
         String token = dispatcher.security.currentToken();
         ChannelCredentials credentials = dispatcher.security.credentials();
@@ -180,6 +187,7 @@ final class WatchConnector {
     if (connection == null) return;
     Channel channel = channelTo(connection.node, credentials);
     channel.calls++;
+    channel.idleTimeout.cancel();
     stream.open(channel, connection.headers(token));
   }
 

@@ -257,10 +257,7 @@ final class WatchStream {
     // A rejected token is fetched once more before it counts.
     boolean isTokenRetry = reason.code() == Code.UNAUTHENTICATED
         && (lastFailure == null || lastFailure.code() != Code.UNAUTHENTICATED);
-    if (reason.code() == Code.COMPACTED && isLoading() && !cursor.isEmpty()) {
-      // A node of 0.7.0 refuses a `resume`.
-      cursor = "";
-    } else if (!isTokenRetry && !RetryPolicy.isTransient(reason.code())) {
+    if (!isTokenRetry && !RetryPolicy.isTransient(reason.code())) {
       fail(reason.code() == Code.UNAUTHENTICATED ? dispatcher.security.explain(reason) : reason);
       return;
     }

@@ -69,7 +69,7 @@ public final class Watcher implements Iterable<WatchBatch>, AutoCloseable {
     return await(TimeUnit.NANOSECONDS.convert(timeout));
   }
 
-  /** {@return a future of the next batch} Callbacks run on worker threads of the client. */
+  /** {@return a future of the next batch} Callbacks run on virtual threads. */
   public CompletableFuture<WatchBatch> nextAsync() {
     return enqueue(new Wait(true));
   }

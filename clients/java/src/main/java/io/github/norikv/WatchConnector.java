@@ -7,6 +7,7 @@ import java.util.ArrayList;
 import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Set;
+import java.util.concurrent.Executor;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -165,7 +166,8 @@ final class WatchConnector {
   /** One fetch serves all streams that are due. It may block, so it runs outside the event loop. */
   private void fetchToken(List<WatchStream> streams) {
     isFetchingToken = true;
-    Callbacks.executeUrgently(() -> {
+    Executor executor = dispatcher.security.token == null ? Runnable::run : Callbacks::executeUrgently;
+    executor.execute(() -> {
       try {
         String token = dispatcher.security.currentToken();
         ChannelCredentials credentials = dispatcher.security.credentials();

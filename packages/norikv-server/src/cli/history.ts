@@ -67,7 +67,6 @@ export const undoCommand = (): Command =>
     .option('--partial-transactions', 'also undo keys whose transactions cannot be undone as a whole')
     .option('--finish-transactions', 'the same, but only for transactions that are undone in part')
     .option('--include-locks', 'also restore and remove keys that look like locks')
-    .option('--allow-gaps', 'proceed although the backups lack a part of the log')
     .option('--go-back', 'take back the writes of the unfinished undo')
     .option('--abandon', 'drop the plan of the unfinished undo, and keep the keys as they are')
     .option('--verbose', 'list all keys of the plan, not only the first ten and those that are left')

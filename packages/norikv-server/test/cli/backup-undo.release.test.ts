@@ -1,6 +1,6 @@
 // The commands history, undo and usage, as an operator runs them.
 import { once } from 'node:events';
-import { mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { nodeFileSystem } from 'nori-io';
@@ -8,12 +8,13 @@ import { inlineExecutor } from 'nori-lsm';
 import { freePorts } from 'nori-testkit';
 import { NoriClient } from 'norikv-client';
 import { expect, onTestFinished, test, vi } from 'vitest';
+import { seal } from '../../src/backup/repository/sealed-json.js';
 import { loadConfig } from '../../src/config/load.js';
 import { startNode } from '../../src/node.js';
 import { silentLogger } from '../../src/ports/logger.js';
 import { startTestCluster, type TestClusterOptions } from '../../src/testing.js';
 import { BUCKET, lacksSeaweedFs, startSeaweedFs, variablesFor } from '../backup/stores/seaweedfs.js';
-import { launch, newDestination, norikv } from './norikv.js';
+import { launch, manifestsOf, newDestination, norikv } from './norikv.js';
 
 vi.setConfig({ testTimeout: 300_000 });
 
@@ -43,6 +44,18 @@ const start = async (options: TestClusterOptions = {}, variables = {}) => {
         .trim()
         .split('\n')
         .map((each) => JSON.parse(each)),
+    /** Removes the backup with the log that a full one has stored first. */
+    async backUpWithGap() {
+      const before = manifestsOf(join(cwd, 'b')).length;
+      await attempt('backup b --full');
+      for (const path of manifestsOf(join(cwd, 'b')).slice(before, -1)) rmSync(path);
+    },
+    /** Runs the export and the import that a refusal names. */
+    async importAsAdvised(refusal: string) {
+      const [, exporting, file, importing] = /`norikv (export [^`]*) > (\S+)`.*`norikv (import [^`]*)`/.exec(refusal)!;
+      writeFileSync(join(cwd, file), (await attempt(exporting)).text);
+      await attempt(importing);
+    },
     fill: (count: number, value: string) =>
       Promise.all(Array.from({ length: count }, (_, at) => db.put(`t:${at}`, value))),
   };
@@ -169,7 +182,6 @@ const interrupt = async (variables = {}) => {
     await run('backup b');
   }
   const undo = 'undo --yes --from b --prefix t: --since b1 --until latest --token-file operator.token';
-  const beforeUndo = new Date().toISOString();
   const child = launch(undo.split(' '), env, cwd);
   const closed = once(child, 'close');
   for await (const { changes } of db.watch({ key: 't:0' })) if (changes.length > 0) break;
@@ -180,7 +192,7 @@ const interrupt = async (variables = {}) => {
     for await (const { value } of db.scan({ prefix: 't:', as: 'text' })) found.add(value);
     return [...found].sort();
   };
-  return { ...context, undo, add, values, beforeUndo };
+  return { ...context, undo, add, values };
 };
 
 test("every repeat fails over a torn transaction, also without an admin's token, until it goes back (rule 26)", async () => {
@@ -224,8 +236,8 @@ test('below feature level 16, neither undo nor import begins to restore an expir
 });
 
 test('a repeat finishes an encrypted plan after a gap, and no value stays in the destination (rule 26)', async () => {
-  const { cwd, run, undo, values } = await interrupt({ NORIKV_BACKUP_ENCRYPTION_KEY_FILE: 'key' });
-  await run('backup b --full');
+  const { cwd, run, undo, values, backUpWithGap } = await interrupt({ NORIKV_BACKUP_ENCRYPTION_KEY_FILE: 'key' });
+  await backUpWithGap();
   expect(await run(undo)).toMatch(/OK \d+ restored, 0 removed, 0 left/);
   expect(await values()).toEqual(['1', '20']);
   expect(readdirSync(join(cwd, 'b/undo/records'))).toHaveLength(1);
@@ -242,29 +254,42 @@ test('a plan can be abandoned, which names the torn transactions, even without i
   expect(await values()).toEqual(['1', '20']);
 });
 
-test.each([
-  ['without the logs', undefined],
-  ['after a gap', 'backup b --full'],
-])('a new plan finds the set that an abandoned one has torn, %s (rule 26)', async (_, backUp) => {
-  const { run, undo, values, beforeUndo } = await interrupt();
-  const again = `${undo.replace('latest', 'b2')} --allow-gaps`;
+test('a new plan finds the set that an abandoned one has torn, once a backup has its marks (rule 26)', async () => {
+  const { run, undo, values } = await interrupt();
+  const again = undo.replace('latest', 'b2');
   expect(await run('undo --from b --abandon --yes', 7)).toContain('--since b1 --until b2 --finish-transactions`');
-  if (backUp) await run(backUp);
-  if (backUp) expect(await run(again.replace('b2', beforeUndo), 7)).toContain('undone in part');
-  expect(await run(again, 7)).toContain('undone in part');
-  // Nothing shows that the abandoned undo has written the keys that this one leaves.
-  expect(await run(`${again} --finish-transactions`, 7)).toContain('may be undone in part. The plan has ended');
+  expect(await run(again, 1)).toMatch(/ARCHIVE_GAP: .*undone in part since the latest backup.*Run `norikv backup b/);
+  await run('backup b --full');
+  expect(await run(again.replace(' --yes', ''), 7)).toContain('undone in part');
+  await run(again);
   expect(await values()).toEqual(['1', '20']);
 });
 
-test('a new plan finds that set even if an application has replaced most of its undone keys (rule 26)', async () => {
-  const { db, run, undo } = await interrupt();
+test('a new plan is refused if a gap hides the marks of an abandoned one (rule 26)', async () => {
+  const { run, undo, values, backUpWithGap, importAsAdvised } = await interrupt({
+    NORIKV_BACKUP_ENCRYPTION_KEY_FILE: 'key',
+  });
   await run('undo --from b --abandon --yes', 7);
-  const entries = await Array.fromAsync(db.scan({ prefix: 't:', as: 'text' }));
-  const undone = entries.filter(({ value }) => value === '1');
-  await Promise.all(undone.slice(3).map(({ key }) => db.put(key, '5')));
-  await run('backup b --full');
-  expect(await run(`${undo.replace('latest', 'b2')} --allow-gaps`, 7)).toContain('undone in part');
+  await backUpWithGap();
+  await importAsAdvised(await run(`${undo.replace('latest', 'b2')} --finish-transactions`, 1));
+  expect(await values()).toEqual(['1', '20']);
+});
+
+test('a period after a backup without the time of marks is refused (rule 26)', async () => {
+  const { db, cwd, run, importAsAdvised } = await start();
+  for (const value of ['old', 'bad', 'worse']) {
+    await db.put('t:0', value);
+    await run('backup b');
+  }
+  const [first] = manifestsOf(join(cwd, 'b'));
+  const { sha256, markedSinceMs, ...fields } = JSON.parse(readFileSync(first, 'utf8'));
+  writeFileSync(first, seal(fields));
+  const undo = 'undo --yes --from b --all --until b3 --since';
+  const refusal = await run(`${undo} b1`, 1);
+  expect(refusal).toMatch(/ARCHIVE_GAP: Backup b1 .*without marks.*Nothing was changed/);
+  expect(await run(`${undo} b2`)).toContain('OK 1 restored');
+  await importAsAdvised(refusal);
+  expect(await db.getString('t:0')).toBe('old');
 });
 
 test('an undo stops if another has begun since its plan (rule 26)', async () => {
@@ -301,7 +326,7 @@ test('after a split in an undo, a repeat revives no key that was deleted since (
   await db.delete('t:9999');
   expect(await run(undo, 1)).toMatch(/ARCHIVE_GAP: .*Run `norikv backup b`/);
   await run('backup b');
-  expect(await run(`${undo} --allow-gaps`)).toContain('leave\tt:9999\t');
+  expect(await run(undo)).toContain('leave\tt:9999\t');
   expect([await db.get('t:0'), await db.get('t:9999')]).toEqual([undefined, undefined]);
 });
 
@@ -320,26 +345,36 @@ test('the plan says whose writes the client none has (rule 26)', async () => {
   expect(await run(`${undo} ${own}`)).not.toContain('WARNING');
 });
 
-test.each([false, true])('undo works across a split (with a write in its gap: %s) (rule 26)', async (hasGap) => {
-  const { db, run, fill } = await start();
-  await fill(40, 'old');
-  await run('backup b');
-  await fill(10, 'bad');
-  await db.deletePrefix('t:3');
-  await run('backup b');
-  const undo = 'undo --yes --from b --prefix t: --since b1 --until latest';
-  if (hasGap) await db.put('t:20', 'bad');
-  await run('split --groups 4 --force');
-  if (hasGap) expect(await run(undo, 1)).toMatch(/ARCHIVE_GAP: .*Run `norikv backup b`/);
-  await run('backup b');
-  await db.txn({ writes: ['t:1', 't:11', 't:12', 't:new'].map((key) => ({ type: 'put', key, value: 'bad' })) });
-  await run('backup b');
-  if (hasGap) expect(await run(undo, 1)).toMatch(/gap between b2 and b3.*ARCHIVE_GAP: .*--allow-gaps/s);
-  else expect(await run('history --from b --since b1')).not.toContain('gap');
-  await run(hasGap ? `${undo} --allow-gaps` : undo);
-  const { entries } = await db.page({ prefix: 't:', as: 'text' });
-  expect(entries.map(({ value }) => value)).toEqual(new Array(40).fill('old'));
-});
+test.each([false, true])(
+  'undo crosses a split, or names what works (with a write in its gap: %s) (rule 26)',
+  async (hasGap) => {
+    const { db, run, fill, importAsAdvised } = await start();
+    await fill(40, 'old');
+    await run('backup b');
+    await fill(10, 'bad');
+    await db.deletePrefix('t:3');
+    await run('backup b');
+    const undo = 'undo --yes --from b --prefix t: --since b1 --until latest';
+    if (hasGap) await db.put('t:20', 'bad');
+    await run('split --groups 4 --force');
+    if (hasGap) expect(await run(undo, 1)).toMatch(/ARCHIVE_GAP: .*Run `norikv backup b`/);
+    await run('backup b');
+    await db.txn({ writes: ['t:1', 't:11', 't:12', 't:new'].map((key) => ({ type: 'put', key, value: 'bad' })) });
+    await run('backup b');
+    if (hasGap) {
+      const refusal = await run(undo, 1);
+      expect(refusal).toMatch(/gap between b2 and b3.*ARCHIVE_GAP: .*1 of the keys.*Nothing was changed/s);
+      const [since] = /--since \S+Z/.exec(refusal)!;
+      expect(await run(undo.replace('--since b1', since))).toContain('OK 3 restored, 1 removed');
+      await importAsAdvised(refusal);
+    } else {
+      expect(await run('history --from b --since b1')).not.toContain('gap');
+      await run(undo);
+    }
+    const { entries } = await db.page({ prefix: 't:', as: 'text' });
+    expect(entries.map(({ value }) => value)).toEqual(new Array(40).fill('old'));
+  },
+);
 
 test.skipIf(lacksSeaweedFs())('history and undo read S3', async () => {
   const s3 = await startSeaweedFs();

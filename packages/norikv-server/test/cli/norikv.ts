@@ -1,7 +1,7 @@
 // Runs the published entry point of the norikv command in a child process. Needs a built package.
 import { type ChildProcessWithoutNullStreams, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdirSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readdirSync, writeFileSync } from 'node:fs';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -78,3 +78,9 @@ export const newDestination = (dir: string): string => {
   writeFileSync(join(dir, 'notes', 'initialized'), '', { mode: 0o600 });
   return dir;
 };
+
+/** The paths of a destination's manifests, oldest first. */
+export const manifestsOf = (destination: string): string[] =>
+  readdirSync(join(destination, 'backups'))
+    .sort()
+    .map((name) => join(destination, 'backups', name));

@@ -156,8 +156,8 @@ const KINDS = {
     async check({ start, run, read }) {
       await start();
       expect(await run('scan --count')).toBe(read('count'));
-      expect(await run(`${UNDO} --yes`, 7)).toContain('Finish it with the command of that release');
-      await run(`${UNDO} --yes --finish-transactions`);
+      expect(await run(UNDO, 7)).toContain('is undone in part');
+      await run(`${UNDO} --yes`);
       expect(rowsOf(await run('export'))).toMatchObject([{ key: 't:sum', value: '1' }]);
     },
   },

@@ -4,15 +4,15 @@ import { type DirectedMutant, directed, patch, testsOf } from './mutant.js';
 export const UNDO_MUTANTS: readonly DirectedMutant[] = [
   directed(
     'undo-guesses-silently',
-    testsOf('backup/history/history.integration')('a change in a gap is a guess'),
-    'The plan does not report what it assumes about a gap.',
-    patch('backup/undo/selection', 'this.guessedKeys++;', ';'),
+    testsOf('backup/history/history.integration')('a gap in the period hides'),
+    'The plan does not report the writes that a gap hides.',
+    patch('backup/undo/selection', 'if (isHidden) this.hiddenKeys++;', ''),
   ),
   directed(
-    'shared-ids-unreported',
-    testsOf('backup/history/history.integration')('a client ID may be shared'),
-    'The plan does not report that an older node may have assigned a client ID.',
-    patch('backup/undo/selection', 'this.mayShareIds ||= mayShareId;', ';'),
+    'undo-revives-across-gap',
+    testsOf('backup/history/history.integration')('a gap after the period'),
+    'The plan does not report that a gap may hide a later delete.',
+    patch('backup/undo/selection', 'damage.wasAbsentInGap = true;', ';'),
   ),
   directed(
     'undo-hidden-in-gap',

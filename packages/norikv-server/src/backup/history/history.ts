@@ -8,7 +8,7 @@ import { ArchiveReplay, type Gap, rolledBack } from './archive-replay.js';
 import { type EventContext, type KeyEvent, type KeyState, NO_CONTEXT, type Origin } from './key-event.js';
 import { type ReportedChange, writeOfChange } from './request-writes.js';
 import type { ScratchSpace } from './scratch-space.js';
-import { isUndo, MAYBE_UNDO } from './undo-mark.js';
+import { isUndo } from './undo-mark.js';
 import { type HistoryQuery, WriteRecorder } from './write-recorder.js';
 
 /** A write of a key, or the net effect of a gap on it. The key may be absent both before and after. */
@@ -36,7 +36,6 @@ export const liveAt = (state: KeyState | undefined, timeMs: number): KeyState | 
 
 const FROM_CLUSTER: EventContext = {
   ...NO_CONTEXT,
-  ...MAYBE_UNDO,
   phase: 'after',
   source: 'cluster',
   replay: Number.MAX_SAFE_INTEGER,
@@ -59,7 +58,7 @@ export class History {
   readonly gaps: readonly Gap[];
   /** Set if the period begins before the archive does. */
   readonly beginsMs: number | undefined;
-  /** Whether {@link mayShareId} holds for a visited change of the period. */
+  /** Whether a visited change of the period has a client ID that many programs may share. */
   mayShareIds = false;
   readonly #options: HistoryOptions;
   readonly #recorder: WriteRecorder;
@@ -105,11 +104,6 @@ export class History {
     return new History(options, recorder, router, replay, segments.at(-1)!.backup);
   }
 
-  /** When the period begins. */
-  get sinceMs(): number {
-    return timeOf(this.#options.period.since);
-  }
-
   /** The highest {@link Origin.txn}. */
   get txnCount(): number {
     return this.#recorder.txnCount;
@@ -125,13 +119,8 @@ export class History {
     return setId !== 0 && !this.#recorder.finishedSets.has(setId);
   }
 
-  /** Whether release 0.7.0 has left an undo unfinished. */
-  get hasUnfinishedWithoutPlan(): boolean {
-    return [...this.#recorder.setsWithoutPlan].some((setId) => this.isUnfinished(setId));
-  }
-
   /** Whether the client ID may be one that a node of an older release has assigned, and that many programs share. */
-  mayShareId({ origin }: KeyChange): boolean {
+  #mayShareId({ origin }: KeyChange): boolean {
     return origin.clientId !== '' && origin.timeMs < this.#markedSinceMs && !isUndo(origin);
   }
 
@@ -143,16 +132,13 @@ export class History {
   /** Visits the changes in the order of the keys, and each key's in the order in which they were applied. */
   async forEachChange(visit: (change: KeyChange) => void): Promise<void> {
     const { scratch, onProgress } = this.#options;
-    const { events, codec, decisions, likeUndos } = this.#recorder;
+    const { events, codec, decisions } = this.#recorder;
     let timeline: KeyTimeline | undefined;
     let current: string | undefined;
     let count = 0;
     const onChange = (change: KeyChange): void => {
-      this.mayShareIds ||= change.origin.phase === 'within' && this.mayShareId(change);
-      const { origin } = change;
-      // The last request of an unmarked undo can be of any size.
-      const isLikeUndo = origin.undo === 'no' && likeUndos.has(origin.clientId);
-      visit(isLikeUndo ? { ...change, origin: { ...origin, ...MAYBE_UNDO } } : change);
+      this.mayShareIds ||= change.origin.phase === 'within' && this.#mayShareId(change);
+      visit(change);
     };
     await scratch.forEach(events.sorted(), ({ key, text, data }) => {
       if (text !== current) {

@@ -2,17 +2,15 @@
 //
 // An undo is an ordinary client, and nodes hash a user's client IDs. But they log sequence numbers unchanged, and a
 // client may skip any. So an undo uses a range of sequences that counting never reaches, and encodes its mark in them.
-import { LIMITS } from 'norikv-protocol';
 import type { Command } from '../../domain/kv/command.js';
-import { txnBytes } from '../../domain/kv/txn.js';
 
 /** A request sets back all keys of a set of transactions, or is one of several that do so in order. */
 const POSITIONS = ['whole', 'first', 'middle', 'last'] as const;
 /** `separate`: the request has keys of no transaction, which are unrelated. */
 export type Position = (typeof POSITIONS)[number] | 'separate';
 
-/** `no`: another client's request. `maybe`: the history cannot tell. */
-export const UNDO_KINDS = ['no', 'maybe', 'separate', ...POSITIONS] as const;
+/** `no`: another client's request. */
+export const UNDO_KINDS = ['no', 'separate', ...POSITIONS] as const;
 
 export interface UndoMark {
   readonly undo: (typeof UNDO_KINDS)[number];
@@ -21,14 +19,13 @@ export interface UndoMark {
 }
 
 export const NO_UNDO: UndoMark = { undo: 'no', setId: 0 };
-export const MAYBE_UNDO: UndoMark = { undo: 'maybe', setId: 0 };
 
 export const SET_ID_LIMIT = 2 ** 28;
 const BLOCK = POSITIONS.length * SET_ID_LIMIT;
 /** `separate` requests take the upper half of the sequences of `whole` ones. */
 const FIRST_SEPARATE = SET_ID_LIMIT / 2;
 const FIRST_SEQUENCE = 7 * 2 ** 50;
-/** Release 0.7.0, which stores no plan, counts its blocks from the first sequence. */
+/** The logs of release 0.7.0, which stored no plan, have the sequences below this. */
 const FIRST_OF_STORED_PLAN = FIRST_SEQUENCE + 2 ** 49;
 
 /**
@@ -40,24 +37,12 @@ export const undoSequence = (block: number, position: Position, setId: number): 
   block * BLOCK +
   (position === 'separate' ? FIRST_SEPARATE : POSITIONS.indexOf(position) * SET_ID_LIMIT + setId);
 
-export const isUndo = ({ undo }: UndoMark): boolean => undo !== 'no' && undo !== 'maybe';
-
-export const hasStoredPlan = ({ identity }: Command): boolean => (identity?.sequence ?? 0) >= FIRST_OF_STORED_PLAN;
+export const isUndo = ({ undo }: UndoMark): boolean => undo !== 'no';
 
 export const markOf = (command: Command): UndoMark => {
   const sequence = command.identity?.sequence ?? 0;
-  if (sequence < FIRST_SEQUENCE) return isLikeUnmarkedUndo(command) ? MAYBE_UNDO : NO_UNDO;
+  if (sequence < FIRST_SEQUENCE) return NO_UNDO;
   const undo = POSITIONS[Math.floor((sequence % BLOCK) / SET_ID_LIMIT)]!;
   const setId = sequence % SET_ID_LIMIT;
   return undo === 'whole' ? { undo: setId < FIRST_SEPARATE ? undo : 'separate', setId: 0 } : { undo, setId };
-};
-
-/** Release 0.6.0 marks nothing. It fills all but the last request for a set, and checks each key that it writes. */
-const isLikeUnmarkedUndo = ({ txn, step }: Command): boolean => {
-  if (txn === undefined) return false;
-  const { checks, writes } = step?.kind === 'decide' ? step.layout : txn;
-  if (checks.length < writes.length) return false;
-  const votes = step?.kind === 'decide' ? step.votes : [];
-  const bytes = votes.reduce((sum, vote) => sum + vote.bytes, txnBytes(txn));
-  return checks.length >= LIMITS.txnOperationsMax / 8 || bytes >= LIMITS.requestBytesMax / 4;
 };

@@ -13,7 +13,7 @@ import type { ExternalSort } from './external-sort.js';
 import { EventCodec, type EventContext, type KeyEvent, NO_CONTEXT } from './key-event.js';
 import { guessLock, type KeyWrite, writeOfChange, writesOfRequest } from './request-writes.js';
 import type { ScratchSpace } from './scratch-space.js';
-import { hasStoredPlan, markOf, NO_UNDO, type UndoMark } from './undo-mark.js';
+import { markOf, NO_UNDO, type UndoMark } from './undo-mark.js';
 
 export interface HistoryQuery {
   readonly prefix: Uint8Array;
@@ -42,10 +42,6 @@ export class WriteRecorder {
   txnCount = 0;
   /** The set IDs whose last request the log has. */
   readonly finishedSets = new Set<number>();
-  /** The set IDs of release 0.7.0. */
-  readonly setsWithoutPlan = new Set<number>();
-  /** The clients with a request like those of an unmarked undo. */
-  readonly likeUndos = new Set<string>();
   readonly #query: HistoryQuery;
   readonly #scratch: ScratchSpace;
   /** The set IDs of the requests whose own entry has written other keys than the selected ones. */
@@ -146,8 +142,6 @@ export class WriteRecorder {
     const mark = markOf(command);
     const clientId = identity === undefined || isAssignedId(identity.clientId) ? '' : identity.clientId;
     if (mark.undo === 'last') this.finishedSets.add(mark.setId);
-    if (mark.setId !== 0 && !hasStoredPlan(command)) this.setsWithoutPlan.add(mark.setId);
-    if (mark.undo === 'maybe' && clientId !== '') this.likeUndos.add(clientId);
     if (mark.setId !== 0 && writes.some(({ key }) => !this.#selects(key))) this.#setsOutside.add(mark.setId);
     if (record === undefined && !writes.some(({ key }) => this.#selects(key))) return;
     const isTxn = mark.undo !== 'separate' && (record !== undefined || writes.length > 1 || mark.setId !== 0);

@@ -34,7 +34,7 @@ export interface GroupReservationsOptions {
  */
 export class GroupReservations {
   readonly #session: ReadSession;
-  readonly #draft: BackupDraft;
+  #draft: BackupDraft;
   readonly #groups: readonly GroupId[];
   #previous: Backup | undefined;
   #reasons: Map<GroupId, SnapshotReason>;
@@ -83,10 +83,20 @@ export class GroupReservations {
     this.#reservationError = undefined;
     await this.#reserveLogs(new ReplicaChooser(replicas, this.#failures));
     await this.#reserve(new ReplicaChooser(replicas, this.#failures), [...this.#missing], (group, result) => {
-      if (result.kind !== 'snapshot') return;
-      this.#draft.restart(group, result.position, result.checksum);
-      this.#draft.setTime(group, result.timeMs);
+      if (result.kind === 'snapshot') this.#restart(group, result);
     });
+  }
+
+  /** Moves the open snapshots to a draft that continues a later backup. Call it before anything is copied. */
+  continueWith(draft: BackupDraft, latest: Backup): void {
+    this.#draft = draft;
+    this.#previous &&= latest;
+    for (const [group, { snapshot }] of this.#reservations) if (snapshot !== undefined) this.#restart(group, snapshot);
+  }
+
+  #restart(group: GroupId, { position, checksum, timeMs }: OpenSnapshot): void {
+    this.#draft.restart(group, position, checksum);
+    this.#draft.setTime(group, timeMs);
   }
 
   /**

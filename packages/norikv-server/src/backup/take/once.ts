@@ -3,8 +3,7 @@ import { abortable } from '../../core/time/waiting.js';
 import { BackupError } from '../backup-error.js';
 import type { Backup, PruneReport, Retention } from '../repository/backup.js';
 import { freeSpaceAfter, retentionOf } from './pruning.js';
-import { isTransient } from './read-session.js';
-import { hasLongLog, usefulLogBytes } from './snapshot-policy.js';
+import { usefulLogBytes } from './snapshot-policy.js';
 import { type BackupProgress, BackupRun, type TakenBackup, type TakeOptions } from './take-backup.js';
 
 /** A shorter copy, or less log, is well within any history that allows incremental backups. */
@@ -56,27 +55,7 @@ const sparing =
       backups.findIndex((each) => each.id === id),
     );
 
-/**
- * A snapshot that shortens a log skips the entries since the previous backup. That would leave `norikv history` and
- * `norikv undo` without a day of writes, so this stores them first, as a backup of their own.
- */
-const keepLog = async (options: OnceOptions): Promise<void> => {
-  const { latest } = options.writer;
-  if (options.isFull || latest === undefined || latest.kind === 'recovery' || !hasLongLog(latest)) return;
-  const run = new BackupRun({ ...options, isLogOnly: true });
-  try {
-    const cut = await run.copy();
-    if (run.copiedBytes > 0) await run.commit(cut);
-  } catch (error) {
-    // The requested backup does not need this one. But after an outage, it would only wait as long again.
-    if (!(error instanceof BackupError) || error.code !== 'BACKUP_FAILED' || isTransient(error.cause)) throw error;
-  } finally {
-    await run.close();
-  }
-};
-
 const takeAndCatchUp = async (options: OnceOptions): Promise<TakenBackup> => {
-  await keepLog(options);
   const startedMs = options.clock.monotonic();
   const run = new BackupRun(options);
   try {

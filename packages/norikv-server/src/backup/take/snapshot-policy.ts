@@ -55,10 +55,6 @@ export const planSnapshots = (
   return planned;
 };
 
-/** Whether the next backup takes a snapshot to shorten a log. */
-export const hasLongLog = ({ groups, groupCount }: Backup): boolean =>
-  [...groups.values()].some((group) => excessOf(group, groupCount).ratio > 1);
-
 /** More log than this after a backup would make the next one take snapshots. */
 export const usefulLogBytes = ({ groups }: Backup): number => {
   let snapshotBytes = 0;

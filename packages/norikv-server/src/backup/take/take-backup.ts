@@ -68,6 +68,8 @@ interface RunOptions extends Omit<TakeOptions, 'writer'> {
 interface Plan {
   readonly layout: ClusterLayout;
   readonly reservations: GroupReservations;
+  /** Whether a new snapshot would skip entries that could continue the latest backup. */
+  skipsLog: boolean;
 }
 
 /**
@@ -86,7 +88,8 @@ interface Plan {
  * 1. Check the cluster ID, start the groups, and locate and survey the members.
  * 2. Reserve each group's log on one replica, after the draft's position. If none reaches back, open a snapshot
  *    instead.
- * 3. Take a cut.
+ * 3. Take a cut. If a snapshot replaces a log that could continue, first store that log as a backup of its own, and
+ *    begin the round again. The snapshots are open already, so that backup reaches them, and the history has no gap.
  * 4. Copy the logs up to the cut, and then the snapshots. Logs go first, because nodes retain only so much of them.
  * 5. If any group continues the previous backup, have the writer check that one. If it is damaged, start a new draft.
  *
@@ -205,6 +208,7 @@ export class BackupRun {
     this.#clockOffsetMs = cut.timeMs - clock.now();
     await reservations.check(cut);
     if (this.hasSnapshots && this.#options.isLogOnly) throw needsSnapshots();
+    if (this.#plan.skipsLog) return this.#storeSkippedLog(this.#plan).then(() => this.#round());
     const startedMs = clock.monotonic();
     try {
       await this.#copyLogs(reservations, cut);
@@ -215,6 +219,28 @@ export class BackupRun {
     // Another cluster may have taken over the endpoints in the meantime.
     await this.#readLayout();
     return cut;
+  }
+
+  async #storeSkippedLog(plan: Plan): Promise<void> {
+    const { clock, writer, isFull } = this.#options;
+    const startedMs = clock.monotonic();
+    const run = new BackupRun({ ...this.#options, isFull: false, isLogOnly: true });
+    try {
+      const cut = await run.copy();
+      if (run.copiedBytes > 0) await run.commit(cut);
+    } catch (error) {
+      // This backup does not need that one, and a full one not even a readable destination. But after an outage of the
+      // cluster, it would only wait as long again.
+      if (!(error instanceof BackupError && (isFull || error.code === 'BACKUP_FAILED')) || isTransient(error.cause))
+        throw error;
+    } finally {
+      await run.close();
+      this.#copyingMs += clock.monotonic() - startedMs;
+    }
+    if (writer.latest === undefined) return this.#startOver();
+    plan.skipsLog = false;
+    this.#draft = writer.begin();
+    plan.reservations.continueWith(this.#draft, writer.latest);
   }
 
   #startOver(): void {
@@ -241,10 +267,12 @@ export class BackupRun {
     const hasSameGroups = latest?.groupCount === layout.groupCount;
     if (isLogOnly && hasSameGroups) snapshots.clear();
     if (!hasSameGroups) for (const group of latest?.groups.keys() ?? []) this.#draft.omit(group);
-    const previous = isFull || !hasSameGroups || latest.kind === 'recovery' ? undefined : latest;
+    const canContinue = hasSameGroups && latest.kind !== 'recovery';
+    const previous = canContinue && !isFull ? latest : undefined;
     return {
       layout,
       reservations: new GroupReservations({ session: this.#session, draft: this.#draft, groups, previous, snapshots }),
+      skipsLog: canContinue && snapshots.size > 0,
     };
   }
 

@@ -26,16 +26,12 @@ export class Damage {
   txn = 0;
   /** What applications have done to the key since. An increment or a touch has `extended` the damaged value. */
   later: 'nothing' | 'extended' | 'replaced' = 'nothing';
-  /** The key changed in a gap, possibly by a selected write. */
-  isUnattributed = false;
   /** The key was absent throughout a gap, or written and deleted there. */
   wasAbsentInGap = false;
   /** Whether all selected writes are an undo's. */
   isOfUndo = true;
   /** The set ID of the last write that an undo has made since. */
   setId = 0;
-  /** A write of unknown origin that has set the key back. An undo may have made it. */
-  unmarked: KeyChange | undefined;
   /** The writes of undos since, except each that the next has taken back. */
   readonly undos: KeyChange[] = [];
 
@@ -55,16 +51,9 @@ export class Damage {
       // An undo has seen every earlier delete of the keys that it has written.
       this.wasAbsentInGap = false;
     }
-    // A write of unknown origin counts as an undo's for whether its set is whole, and otherwise as a later write.
-    const mayBeUndo = change.origin.undo !== 'no' || change.isInGap;
-    const isFirst = this.later === 'nothing';
-    const takesBack = isFirst && mayBeUndo && undos.length > 0 && restores(change, undos.at(-1)!.before, nowMs);
-    if (takesBack) undos.pop();
-    else if (mayBeUndo && this.unmarked && restores(change, this.unmarked.before, nowMs)) this.unmarked = undefined;
-    else if (isFirst && mayBeUndo && !isUndo(change.origin) && restores(change, this.target, nowMs))
-      this.unmarked = change;
-    if (isFirst && isUndo(change.origin)) {
-      if (!takesBack) undos.push(change);
+    if (this.later === 'nothing' && isUndo(change.origin)) {
+      if (undos.length > 0 && restores(change, undos.at(-1)!.before, nowMs)) undos.pop();
+      else undos.push(change);
     } else if (this.later !== 'replaced') {
       // The delete of an absent key counts too: without the damage, it would have deleted the old value.
       this.later = change.kind === 'put' || change.kind === 'delete' ? 'replaced' : 'extended';
@@ -73,5 +62,5 @@ export class Damage {
 }
 
 /** An undo removes a key whose old TTL has ended. */
-const restores = ({ after, origin }: KeyChange, state: KeyState | undefined, nowMs: number): boolean =>
-  (isUndo(origin) ? mayBeRestored : areAlike)(after, after === undefined ? liveAt(state, nowMs) : state);
+const restores = ({ after }: KeyChange, state: KeyState | undefined, nowMs: number): boolean =>
+  mayBeRestored(after, after === undefined ? liveAt(state, nowMs) : state);

@@ -5,7 +5,6 @@ import { isUndo } from '../history/undo-mark.js';
 import { areAlike, Damage } from './damage.js';
 import { type ForcedSets, UndoPlan } from './plan.js';
 import { type Action, isWrite } from './step.js';
-import { weightOf } from './txn-sets.js';
 
 const CLIENTS_MAX = 1000;
 
@@ -14,8 +13,6 @@ export interface UndoChoices {
   readonly clients: readonly string[];
   readonly forces: ForcedSets;
   readonly includesLocks: boolean;
-  /** Whether a plan has ended with a torn set since the period began. */
-  readonly followsTornPlan?: boolean;
 }
 
 /**
@@ -24,31 +21,29 @@ export interface UndoChoices {
  *  1. For each key, find the selected writes at the end of its history ({@link Damage}). The state before them is its
  *     target. If an undo has set them back, the key is done. If another write follows them, the key is left.
  *  2. Join the transactions among those writes into sets. The requests with which an earlier undo has set back one large
- *     set share no key, so their set ID joins them. Release 0.6.0 has none, so its client ID stands in.
+ *     set share no key, so their set ID joins them.
  */
 export class Selection {
   readonly plan: UndoPlan;
   /** The number of selected writes by client. Beyond a limit, further clients count as `others`. */
   readonly clients = new Map<string, number>();
-  /** The keys whose step depends on a gap. */
-  guessedKeys = 0;
+  /** The keys of which a gap may hide a write that decides their step. If there are any, the plan must not be used. */
+  hiddenKeys = 0;
   hasIncrements = false;
-  /** Whether a selected write has a client ID that several programs may share. */
-  mayShareIds = false;
   /** Whether a key is left because an undo with another selection has written it. */
   meetsOtherUndo = false;
   readonly #history: History;
   readonly #choices: UndoChoices;
   readonly #nowMs: number;
-  /** A selected transaction of each earlier undo, by set ID or client ID. */
-  readonly #undos = new Map<number | string, number>();
+  /** A selected transaction of each earlier undo, by set ID. */
+  readonly #undos = new Map<number, number>();
   /** By set ID: whether an earlier undo's requests are selected from the first one on, and without exception. */
   readonly #isWhollySelected = new Map<number, boolean>();
   /** A transaction of each key that has changed in a gap, where an undo may have begun. */
   readonly #changedInGaps: number[] = [];
   #last: KeyChange | undefined;
   #damage: Damage | undefined;
-  #isSelectedInGap = false;
+  #isHidden = false;
 
   private constructor(plan: UndoPlan, history: History, choices: UndoChoices, nowMs: number) {
     this.plan = plan;
@@ -60,16 +55,14 @@ export class Selection {
   /** @param history must reach the present */
   static async of(history: History, scratch: ScratchSpace, choices: UndoChoices): Promise<Selection> {
     const plan = await UndoPlan.open(scratch, history.txnCount);
-    if (choices.followsTornPlan) plan.sets.unmarkedWeightMax = 0;
     const selection = new Selection(plan, history, choices, scratch.environment.clock.now());
     await history.forEachChange((change) => selection.#addChange(change));
     selection.#endKey();
     for (const [id, txn] of selection.#undos) {
-      if (typeof id === 'number' && (!selection.#isWhollySelected.get(id) || history.isSetOutside(id)))
-        plan.sets.mark(txn, 'outside');
+      if (!selection.#isWhollySelected.get(id) || history.isSetOutside(id)) plan.sets.mark(txn, 'outside');
     }
     if (choices.forces !== 'all')
-      selection.guessedKeys += selection.#changedInGaps.filter((txn) => plan.sets.isLarge(txn)).length;
+      selection.hiddenKeys += selection.#changedInGaps.filter((txn) => plan.sets.isLarge(txn)).length;
     await plan.end(choices.forces);
     return selection;
   }
@@ -80,42 +73,38 @@ export class Selection {
     const { before, after, origin, isInGap } = change;
     const { clients } = this.#choices;
     const damage = this.#damage;
-    const isAttributed = !isInGap || (origin.phase === 'within' && clients.length === 0);
-    if (isInGap && before === after) {
-      if (damage !== undefined && !isAttributed) damage.wasAbsentInGap = true;
+    const isSelected = mayBeSelected(change, clients);
+    if (isInGap && (isSelected || before === after)) {
+      if (before !== after) this.#isHidden = true;
+      else if (damage !== undefined && (origin.phase !== 'within' || clients.length > 0)) damage.wasAbsentInGap = true;
       return;
     }
-    const isSelected = mayBeSelected(change, clients);
     if (origin.setId !== 0 && (!isSelected || (origin.undo === 'first' && !this.#isWhollySelected.has(origin.setId))))
       this.#isWhollySelected.set(origin.setId, isSelected);
-    if (isSelected && (before !== after || isUndo(origin))) this.#addSelected(change, isAttributed);
+    if (isSelected && (before !== after || isUndo(origin))) this.#addSelected(change);
     if (isSelected || damage === undefined) return;
     if (isInGap && damage.txn !== 0 && damage.later === 'nothing') this.#changedInGaps.push(damage.txn);
     damage.follow(change, this.#nowMs);
   }
 
-  #addSelected(change: KeyChange, isAttributed: boolean): void {
+  #addSelected(change: KeyChange): void {
     const { sets } = this.plan;
-    const { kind, before, origin, isInGap } = change;
+    const { kind, before, origin } = change;
     let damage = this.#damage;
     if (damage === undefined || damage.later === 'replaced' || damage.undos.length > 0) {
       if (damage !== undefined && !this.#markSet(damage)) sets.mark(damage.txn, 'left');
       damage = new Damage(before);
       this.#damage = damage;
     }
-    damage.isUnattributed ||= !isAttributed;
     damage.isOfUndo &&= isUndo(origin);
     damage.txn = sets.join(damage.txn, origin.txn);
     if (origin.isPartial) sets.mark(origin.txn, 'outside');
     // The requests of an unfinished undo are a part of a set, until all of them have been taken back.
     if (this.#history.isUnfinished(origin.setId))
       for (const mark of ['unfinished', 'undone'] as const) sets.mark(origin.txn, mark);
-    const mayShareId = this.#history.mayShareId(change);
-    const undo = origin.undo === 'maybe' && mayShareId ? origin.clientId : origin.setId;
-    if (undo !== 0) this.#undos.set(undo, sets.join(this.#undos.get(undo) ?? 0, origin.txn));
-    this.#isSelectedInGap ||= isInGap;
+    const { setId } = origin;
+    if (setId !== 0) this.#undos.set(setId, sets.join(this.#undos.get(setId) ?? 0, origin.txn));
     this.hasIncrements ||= kind === 'increment';
-    this.mayShareIds ||= mayShareId;
     const client = this.clients.size < CLIENTS_MAX || this.clients.has(clientOf(change)) ? clientOf(change) : 'others';
     this.clients.set(client, (this.clients.get(client) ?? 0) + 1);
   }
@@ -129,22 +118,18 @@ export class Selection {
 
   #endKey(): void {
     const damage = this.#damage;
-    if (damage === undefined) return;
+    const isHidden = this.#isHidden;
+    this.#damage = undefined;
+    this.#isHidden = false;
+    if (isHidden) this.hiddenKeys++;
+    if (isHidden || damage === undefined) return;
     const { key, after: expected } = this.#last!;
     const { txn, target } = damage;
-    let action = this.#markSet(damage) ? 'undone' : this.#actionFor(damage);
-    const mayRevive = action === 'restore' && damage.wasAbsentInGap;
-    if (mayRevive) action = 'gap';
-    if (mayRevive || (damage.later === 'nothing' && this.#isSelectedInGap)) this.guessedKeys++;
+    const action = this.#markSet(damage) ? 'undone' : this.#actionFor(damage);
+    if (action === 'restore' && damage.wasAbsentInGap) this.hiddenKeys++;
     if (action === 'rewrite' ? damage.isOfUndo : isWrite(action)) this.plan.sets.mark(txn, 'hasEffect');
     this.meetsOtherUndo ||= action === 'changed' && damage.undos.length > 0;
-    this.#damage = undefined;
-    this.#isSelectedInGap = false;
-    const step = { key, action, txn, expected, target };
-    const isSetBack = damage.unmarked !== undefined || (damage.isUnattributed && areAlike(expected, target));
-    if (isSetBack && txn !== 0) this.plan.sets.addUnmarked(txn, weightOf(step));
-    else if (damage.later === 'nothing' && damage.undos.length === 0) this.plan.sets.mark(txn, 'untouched');
-    this.plan.add(step);
+    this.plan.add({ key, action, txn, expected, target });
   }
 
   #actionFor(damage: Damage): Action {
@@ -155,7 +140,6 @@ export class Selection {
     if (later === 'extended' || undos.length > 0) return 'changed';
     const holdsUpSet = txn !== 0 && this.#choices.forces !== 'all';
     if (later === 'replaced') return !holdsUpSet && areAlike(current, target) ? 'none' : 'changed';
-    if (damage.isUnattributed) return 'gap';
     const isLock = !this.#choices.includesLocks && (current?.lock === 'yes' || target?.lock === 'yes');
     if (areAlike(current, target)) return !isLock && (txn !== 0 || damage.isOfUndo) ? 'rewrite' : 'none';
     if (isLock) return 'lock';

@@ -23,8 +23,6 @@ const MARKS = {
   kept: 16,
   /** An undo may have sent only some of its requests for the set. */
   unfinished: 32,
-  /** Nothing has written a key since its selected writes. */
-  untouched: 64,
 } as const;
 
 /**
@@ -32,14 +30,10 @@ const MARKS = {
  * transactions that share a key are undone together or not at all. Takes 9 bytes for each.
  */
 export class TxnSets {
-  /** An application may set back a few keys by chance, but not a good part of a request. */
-  unmarkedWeightMax = REQUEST_WEIGHT / 4;
   /** 0 for the root of a set. */
   readonly #parents: Uint32Array;
   readonly #marks: Uint8Array;
   readonly #weights: Float32Array;
-  /** By root: the weight of the keys that writes of unknown origin have set back. */
-  readonly #unmarked = new Map<number, number>();
 
   constructor(txnCount: number) {
     this.#parents = new Uint32Array(txnCount + 1);
@@ -63,13 +57,7 @@ export class TxnSets {
     this.#parents[other] = root;
     this.#marks[root]! |= this.#marks[other]!;
     this.#weights[root]! += this.#weights[other]!;
-    if (this.#unmarked.has(other)) this.addUnmarked(root, this.#unmarked.get(other)!);
     return root;
-  }
-
-  addUnmarked(txn: number, weight: number): void {
-    const root = this.rootOf(txn);
-    this.#unmarked.set(root, (this.#unmarked.get(root) ?? 0) + weight);
   }
 
   mark(txn: number, mark: keyof typeof MARKS): void {
@@ -97,8 +85,6 @@ export class TxnSets {
 
   /** Whether some keys of the set are undone and others are not. Those may lie outside the selection. */
   isTorn(txn: number): boolean {
-    const isBegunUnseen = this.isLarge(txn) && (this.#unmarked.get(this.rootOf(txn)) ?? 0) > this.unmarkedWeightMax;
-    if (isBegunUnseen && this.has(txn, 'untouched')) return true;
     return (
       this.has(txn, 'unfinished') && this.has(txn, 'undone') && (this.has(txn, 'kept') || this.has(txn, 'outside'))
     );

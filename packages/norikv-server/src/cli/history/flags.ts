@@ -20,7 +20,6 @@ export interface UndoFlags extends ArchiveFlags {
   readonly partialTransactions?: true;
   readonly finishTransactions?: true;
   readonly includeLocks?: true;
-  readonly allowGaps?: true;
   readonly goBack?: true;
   readonly abandon?: true;
   readonly verbose?: true;

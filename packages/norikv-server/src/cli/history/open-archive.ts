@@ -45,6 +45,16 @@ export const backupCommand = (flags: ArchiveFlags): string =>
 
 export const backupAdvice = (flags: ArchiveFlags): string => `Run ${backupCommand(flags)}, and repeat this command.`;
 
+/** What replaces an undo that the archive cannot support. */
+export const importAdvice = (flags: ArchiveFlags, backupId: string): string => {
+  const keys = flags.prefix ? ['--prefix', quoted(flags.prefix)] : [];
+  const command = ['norikv export --from', quoted(flags.from), ...keyFlagsOf(flags), '--at', backupId, ...keys];
+  return (
+    `To give keys their values of ${backupId}, run \`${command.join(' ')} > keys.jsonl\`, remove the rows of those that ` +
+    'must stay as they are, and run `norikv import keys.jsonl`. That removes no key.'
+  );
+};
+
 export interface ArchiveSource {
   readonly tempDir: string;
   readonly keys: BackupKeys;

@@ -3,6 +3,7 @@ import { randomUUID } from 'node:crypto';
 import { systemClock } from 'nori-io';
 import type { NoriClient } from 'norikv-client';
 import { BackupError } from '../../backup/backup-error.js';
+import { timeOf } from '../../backup/history/archive.js';
 import { LogGapError } from '../../backup/history/log-tail.js';
 import { UndoJournal } from '../../backup/repository/undo-journal.js';
 import type { ForcedSets, UndoPlan } from '../../backup/undo/plan.js';
@@ -25,6 +26,7 @@ import {
   type ArchiveSource,
   backupAdvice,
   formatBound,
+  importAdvice,
   type OpenArchive,
   openSource,
   withArchive,
@@ -97,7 +99,7 @@ class UndoCommand {
     if (stored === undefined && (flags.goBack || flags.abandon)) {
       throw new CommandFailure(
         'NO_UNFINISHED_UNDO',
-        'No undo is unfinished. To take back one that has ended, back up, and undo the client that `norikv history` shows for it. If that is unknown, give the two backups around the gap, and --allow-gaps.',
+        'No undo is unfinished. To take back one that has ended, back up, and undo the client that `norikv history` shows for it.',
       );
     }
     if (flags.goBack || flags.abandon) {
@@ -130,7 +132,8 @@ class UndoCommand {
     const until = formatBound(period.until);
     const forces = flags.partialTransactions ? 'all' : flags.finishTransactions ? 'torn' : 'none';
     let selection: Selection | undefined;
-    if (this.#stored === undefined) selection = await this.#select(work, forces, storedSelection(flags, since, until));
+    if (this.#stored === undefined)
+      selection = await this.#select(work, archive, forces, storedSelection(flags, since, until));
     else await work.resume(this.#stored, flags.goBack === true, forces);
     const { plan } = work;
     progress.end();
@@ -179,25 +182,44 @@ class UndoCommand {
     return undoIncomplete(`${state}${next}${howToFinish(plan, applied, work.isStored)} ${rest}`);
   }
 
-  async #select(work: UndoWork, forces: ForcedSets, options: StoredSelection): Promise<Selection> {
-    const { includeLocks = false, allowGaps } = this.#flags;
-    const { beginsMs, hasUnfinishedWithoutPlan } = work.history;
-    if (beginsMs !== undefined && !allowGaps) {
-      throw new BackupError(
-        'ARCHIVE_GAP',
+  async #select(
+    work: UndoWork,
+    { archive, period }: OpenArchive,
+    forces: ForcedSets,
+    options: StoredSelection,
+  ): Promise<Selection> {
+    const flags = this.#flags;
+    const { beginsMs, gaps } = work.history;
+    const { backup: first } = await archive.read(archive.backups[0]!.id);
+    const refusal = (message: string): BackupError => new BackupError('ARCHIVE_GAP', message);
+    if (beginsMs !== undefined) {
+      throw refusal(
         `The period begins before the archive, so the keys' earlier values are unknown. To undo the writes that it has, use --since ${formatTime(beginsMs + 1)}.`,
       );
     }
-    if (hasUnfinishedWithoutPlan && forces === 'none') {
-      throw undoIncomplete(
-        'Release 0.7.0 has left an undo unfinished. Finish it with the command of that release. If the nodes are upgraded already, or it has gone back or ended with --finish-transactions, run it here with --finish-transactions.',
+    if (first.markedSinceMs === undefined) {
+      throw refusal(
+        `Backup ${first.id} is of release 0.6.0 or earlier, so the log after it may have undos without marks. Choose a later period. ${importAdvice(flags, first.id)}`,
       );
     }
-    const selection = await work.select({ clients: options.client, forces, includesLocks: includeLocks }, options);
-    if (selection.guessedKeys === 0 || allowGaps) return selection;
-    throw new BackupError(
-      'ARCHIVE_GAP',
-      `A gap in the archive may hide writes of ${selection.guessedKeys} of the keys. With --allow-gaps, the plan assumes that the gap has no transaction, and leaves each key that may have another write or a delete in it.`,
+    if (
+      work.cluster.logsError !== undefined &&
+      (this.#context.journal.tornMs ?? -1) >= archive.backups.at(-1)!.timeMs
+    ) {
+      throw refusal(
+        `An undo has left a transaction undone in part since the latest backup, and only the log shows which. ${backupAdvice(flags)}`,
+      );
+    }
+    const includesLocks = flags.includeLocks === true;
+    const selection = await work.select({ clients: options.client, forces, includesLocks }, options);
+    if (selection.hiddenKeys === 0) return selection;
+    const endMs = Math.max(...gaps.map(({ toMs }) => toMs));
+    const later =
+      endMs >= timeOf(period.since) && endMs < timeOf(period.until)
+        ? `To undo only the later writes, use --since ${formatTime(endMs + 1)}. `
+        : '';
+    throw refusal(
+      `A gap in the archive may hide writes of ${selection.hiddenKeys} of the keys. ${later}${importAdvice(flags, first.id)}`,
     );
   }
 

@@ -5,7 +5,7 @@ import type { Selection } from '../../backup/undo/selection.js';
 import { type Action, isLeft, LEFT_REASONS, type LeftReason, type Step } from '../../backup/undo/step.js';
 import { displayKey } from '../../domain/display-text.js';
 import { formatTable, type OutputFormat, writeOut } from '../output.js';
-import { NO_ID_WARNING, SHARED_ID_WARNING } from './client-warnings.js';
+import { NO_ID_WARNING } from './client-warnings.js';
 import { inPages } from './pages.js';
 
 const CLIENTS_SHOWN = 10;
@@ -103,14 +103,13 @@ export const planWarnings = (
   ].flatMap((warning) => (warning ? `WARNING: ${warning}` : []));
 
 const selectionWarnings = (selection: Selection, chosen: readonly string[] | undefined): (string | false)[] => {
-  const { clients, hasIncrements, mayShareIds, meetsOtherUndo } = selection;
+  const { clients, hasIncrements, meetsOtherUndo } = selection;
   const ids = [...clients.keys()];
   const idle = clients.has('others') ? [] : (chosen ?? []).filter((start) => !ids.some((id) => id.startsWith(start)));
   return [
     ...idle.map((start) => `Client ${start} has no write in the selection.`),
     chosen === undefined && clients.size > 1 && 'This undoes the writes of several clients. --client selects some.',
     clients.has('none') && NO_ID_WARNING,
-    chosen !== undefined && mayShareIds && SHARED_ID_WARNING,
     hasIncrements && 'The writes include increments. A counter that is set back returns the same numbers again.',
     meetsOtherUndo &&
       'Some keys are left because an earlier undo has written them or their transactions. If `norikv history` shows all its runs, undo those first, and then select their writes too. Otherwise correct the keys.',

@@ -62,11 +62,8 @@ export class UndoWork {
 
   /** @param options are stored with the plan, to recognize a repeat */
   async select(choices: UndoChoices, options: unknown): Promise<Selection> {
-    const { journal, scratch } = this.#setting;
-    const followsTornPlan = (journal.tornMs ?? -1) >= this.history.sinceMs;
-    const selection = await this.cluster.following(() =>
-      Selection.of(this.history, scratch, { ...choices, followsTornPlan }),
-    );
+    const { scratch } = this.#setting;
+    const selection = await this.cluster.following(() => Selection.of(this.history, scratch, choices));
     this.#header = {
       options,
       startedMs: scratch.environment.clock.now(),

@@ -53,7 +53,7 @@ const open = async (groupCount = 1) => {
         return lines;
       },
       async plan(clients: string[] = []) {
-        const { plan, guessedKeys } = await Selection.of(history, scratch, {
+        const { plan, hiddenKeys } = await Selection.of(history, scratch, {
           clients,
           forces: 'none',
           includesLocks: false,
@@ -61,7 +61,7 @@ const open = async (groupCount = 1) => {
         const lines = [...plan.steps, ...plan.left].map(({ key, action, target }) =>
           `${action} ${textOf(key)} ${target && action !== 'remove' ? textOf(target.value) : ''}`.trim(),
         );
-        return [...lines.sort(), guessedKeys];
+        return [...lines.sort(), hiddenKeys];
       },
     };
   };
@@ -97,9 +97,9 @@ test('a retry is one write, and a rejected request is none', async () => {
 test('a client ID may be shared until all nodes mark those that they assign (rule 26)', async () => {
   const { source, send, write, backUp, read } = await open();
   const mayShareIds = async (since: string, until: string) => {
-    const { history, scratch } = await read(since, until);
-    const choices = { clients: [CLIENT], forces: 'none', includesLocks: false };
-    return (await Selection.of(history, scratch, choices)).mayShareIds;
+    const { history, changes } = await read(since, until);
+    await changes();
+    return history.mayShareIds;
   };
   backUp();
   await write('a', 'bad');
@@ -126,26 +126,8 @@ test('a gap may hide the beginning of an undo of a large set (rule 26)', async (
   for (const key of ['large0', 'small0']) await write(key, 'newer');
   await source.snapshot(1);
   backUp();
-  const guesses = async (prefix: string) => (await (await read('b1', 'b2', prefix)).plan()).at(-1);
-  expect([await guesses('large'), await guesses('small')]).toEqual([1, 0]);
-});
-
-test('the requests of an unmarked undo are undone together or not at all (rule 26)', async () => {
-  const { send, write, backUp, read } = await open();
-  backUp();
-  for (const [prefix, length] of [
-    ['a', 500],
-    ['b', 2],
-  ] as const) {
-    const keys = Array.from({ length }, (_, at) => prefix + at);
-    await send({
-      txn: txnOf({ checks: keys.map((key) => check(key, 'absent')), writes: keys.map((key) => putOf(key, 'old')) }),
-    });
-  }
-  backUp();
-  await write('a7', 'newer');
-  backUp();
-  expect(await (await read('b1', 'b2')).plan()).toContain('transaction b0');
+  const hidden = async (prefix: string) => (await (await read('b1', 'b2', prefix)).plan()).at(-1);
+  expect([await hidden('large'), await hidden('small')]).toEqual([1, 0]);
 });
 
 test('a period includes both of its times', async () => {
@@ -180,7 +162,7 @@ test('a claim or a renewal before the period shows a lock (rule 26)', async () =
   expect(await (await read('b1', 'b2')).plan()).toEqual(['lock a', 'lock b', 'restore c session', 0]);
 });
 
-test('a gap after the period leaves the keys that are absent on both sides (rule 26)', async () => {
+test('a gap after the period hides only the writes of keys that are absent on both sides (rule 26)', async () => {
   const { source, write, backUp, read } = await open();
   for (const key of ['a1', 'a2', 'a3', 'b']) await write(key, 'old');
   backUp();
@@ -194,10 +176,10 @@ test('a gap after the period leaves the keys that are absent on both sides (rule
   const { history, plan } = await read('b1', 'b2', 'a');
   expect(history.gaps).toMatchObject([{ afterId: 'b2', beforeId: 'b3', phase: 'after' }]);
   expect(await plan()).toEqual(['changed a2', 'changed a3', 'restore a1 old', 0]);
-  expect(await (await read('b1', 'b2', 'b')).plan()).toEqual(['gap b', 1]);
+  expect(await (await read('b1', 'b2', 'b')).plan()).toEqual(['restore b old', 1]);
 });
 
-test('a change in a gap is a guess, and is left unless the selection covers all of the gap (rule 26)', async () => {
+test('a gap in the period hides the writes of the keys that change in it (rule 26)', async () => {
   const { source, write, backUp, read } = await open();
   for (const key of 'abc') await write(key, 'old');
   backUp();
@@ -209,9 +191,9 @@ test('a change in a gap is a guess, and is left unless the selection covers all 
   backUp();
   const { changes, plan } = await read('b1', 'b2');
   expect(await changes()).toEqual(['a overwritten unknown', 'b deleted unknown', 'c overwritten ccccccc']);
-  expect(await plan()).toEqual(['restore a old', 'restore b old', 'restore c old', 2]);
-  expect(await plan([CLIENT])).toEqual(['gap a', 'gap b', 'restore c old', 2]);
-  expect(await (await read('b1', middleMs)).plan()).toEqual(['gap a', 'gap b', 2]);
+  for (const clients of [[], [CLIENT]]) expect(await plan(clients)).toEqual(['restore c old', 2]);
+  expect(await (await read('b1', middleMs)).plan()).toEqual([2]);
+  expect(await (await read(middleMs + 1001, 'b2')).plan()).toEqual(['restore c old', 0]);
 });
 
 test('the snapshot of a lagging replica, or one after an election, leaves no gap', async () => {

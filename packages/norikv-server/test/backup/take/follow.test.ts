@@ -187,3 +187,14 @@ test('takes backups beside a slow verification, until the data is too old to bui
   expect(taken()[7].backup.kind).toBe('full');
   await end();
 });
+
+test('a snapshot that shortens a log skips no entry (rule 26)', async () => {
+  const { runBusy, writer, taken, logEndOf, end } = await start();
+  await runBusy(15_000);
+  writer.latest.groups.get(1).logBytes = 2 ** 30;
+  await runBusy(15_000);
+  const { backup } = taken().findLast(({ snapshots }) => snapshots.get(1) === 'log-size');
+  const previousId = `b${Number(backup.id.slice(1)) - 1}`;
+  expect(await logEndOf(previousId, 1)).toBeGreaterThanOrEqual(backup.groups.get(1).snapshotPosition.index);
+  await end();
+});

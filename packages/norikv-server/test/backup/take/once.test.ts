@@ -1,4 +1,5 @@
 import { describe, expect, test } from 'vitest';
+import { BackupError } from '../../../src/backup/backup-error.js';
 import { deleteNotes, pinBackup } from '../../../src/backup/repository/notes.js';
 import { UnreadableError } from '../../../src/backup/stores/object-store.js';
 import { backUpOnce } from '../../../src/backup/take/once.js';
@@ -185,13 +186,42 @@ describe('the log that is written during a long copy', () => {
   });
 });
 
-test.each([true, false])('stores the log before a snapshot replaces it, if the nodes have it (%s)', async (hasLog) => {
-  const { cluster, writer, options, finish, list, expectWhole } = await setUp(1);
-  await finish(backUpOnce(options, undefined));
-  writer.latest.groups.get(1).logBytes = 2 ** 30;
-  cluster.write(5);
-  if (!hasLog) cluster.compact();
-  const { backup } = await finish(backUpOnce(options, undefined));
-  expect((await list()).map(({ kind }) => kind)).toEqual(hasLog ? ['full', 'incremental', 'full'] : ['full', 'full']);
-  await expectWhole(backup.id);
+describe('a snapshot that replaces a log', () => {
+  const start = async (isFull: boolean) => {
+    const world = await setUp(2);
+    const { cluster, writer, options, finish } = world;
+    await finish(backUpOnce(options, undefined));
+    if (!isFull) writer.latest.groups.get(1).logBytes = 2 ** 30;
+    cluster.write(5);
+    return { ...world, run: async () => (await finish(backUpOnce({ ...options, isFull }, undefined))).backup };
+  };
+
+  test.each([false, true])('skips no entry, also under writes (--full: %s) (rule 26)', async (isFull) => {
+    const { cluster, run, logEndOf, expectWhole, sessionCount } = await start(isFull);
+    cluster.beforeCall = () => cluster.write();
+    const { id, groups } = await run();
+    expect([id, groups.get(1).snapshotPosition.index > 6, sessionCount()]).toEqual(['b3', true, 0]);
+    for (const group of [1, 2])
+      expect(await logEndOf('b2', group)).toBeGreaterThanOrEqual(groups.get(group).snapshotPosition.index);
+    for (const each of ['b2', 'b3']) await expectWhole(each);
+  });
+
+  test.each([
+    ['the nodes have dropped the log', ({ cluster }) => cluster.compact()],
+    ['the previous backup is damaged', async ({ store }) => store.delete((await store.all('objects/'))[0].name)],
+  ])('is taken although %s', async (_, damage) => {
+    const world = await start(false);
+    await damage(world);
+    expect(await world.run()).toMatchObject({ id: 'b2', kind: 'full' });
+    await world.expectWhole('b2');
+  });
+
+  test('is taken with --full although the previous backup cannot be read', async () => {
+    const { store, skew, run } = await start(true);
+    skew.clusterMs += 24 * HOUR_MS;
+    store.beforeRead = (name) => {
+      if (name.startsWith('objects/')) throw new BackupError('DESTINATION_DENIED', 'No read access.');
+    };
+    expect(await run()).toMatchObject({ id: 'b2', kind: 'full' });
+  });
 });

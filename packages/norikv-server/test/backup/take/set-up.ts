@@ -93,6 +93,8 @@ export const setUp = async (
     finish,
     list,
     expectWhole,
+    logEndOf: async (id: string, group: number) =>
+      (await (await Repository.open(store)).read(id)).backup.groups.get(group)!.position.index,
     wait: (durationMs: number) => sleep(clock, durationMs),
     sessionCount: () => cluster.nodes.reduce((sum, { sessions }) => sum + sessions.size, 0),
   };

@@ -17,7 +17,7 @@ import { unfinishedPlan } from '../../../src/backup/undo/stored-plan.js';
 import { openDestination } from '../../../src/cli/backup/destination.js';
 import { UndoWork } from '../../../src/cli/history/undo-work.js';
 import { startTestCluster, type TestCluster } from '../../../src/testing.js';
-import { newDestination, norikv } from '../../cli/norikv.js';
+import { manifestsOf, newDestination, norikv } from '../../cli/norikv.js';
 import { bytesOf, textOf } from '../restore/source-groups.js';
 
 const dir = mkdtempSync(join(tmpdir(), 'norikv-undo-'));
@@ -43,6 +43,13 @@ export const backUp = async (name: string, ...options: string[]): Promise<void> 
   ).toMatchObject({
     code: 0,
   });
+
+/** A full backup that lacks the log since the previous one, as after more writes than the log history holds. */
+export const backUpWithGap = async (name: string): Promise<void> => {
+  const before = manifestsOf(join(dir, name)).length;
+  await backUp(name, '--full');
+  for (const path of manifestsOf(join(dir, name)).slice(before, -1)) rmSync(path);
+};
 
 export const backupCount = async (name: string): Promise<number> =>
   (await (await Repository.open(await openDestination(join(dir, name)))).list()).length;

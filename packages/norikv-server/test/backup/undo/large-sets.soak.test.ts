@@ -2,7 +2,7 @@
 import { roundsFromEnv, seedFromEnv } from 'nori-testkit';
 import type { NoriClient } from 'norikv-client';
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
-import { backUp, backupCount, bad, good, interruptAfter, planOf, start, stop } from './harness.js';
+import { backUp, backUpWithGap, backupCount, bad, good, interruptAfter, planOf, start, stop } from './harness.js';
 import { Ledger } from './ledger.js';
 
 vi.setConfig({ testTimeout: 300_000, hookTimeout: 300_000 });
@@ -34,7 +34,7 @@ describe.each(ROUNDS)('random interruptions of large sets, round %i', (round) =>
 
   test.each([
     ['logs', () => {}],
-    ['gap', (name) => backUp(name, '--full')],
+    ['gap', (name) => backUpWithGap(name)],
   ])('no good write is lost, and only whole transactions end a plan (%s) (rule 26)', async (kind, afterRun) => {
     const name = `${kind}${round}`;
     for (const ledger of ledgers) ledger.reset(name);

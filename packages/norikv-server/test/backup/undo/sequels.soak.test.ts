@@ -1,6 +1,6 @@
 // Undoes writes that earlier undos have already set back or redone.
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
-import { backUp, backupCount, bad, good, interruptAfter, planOf, start, stop } from './harness.js';
+import { backUp, backUpWithGap, backupCount, bad, good, interruptAfter, planOf, start, stop } from './harness.js';
 
 vi.setConfig({ testTimeout: 300_000, hookTimeout: 300_000 });
 beforeAll(start);
@@ -32,7 +32,7 @@ test('a killed undo has overtaken no delete and no touch, whatever a gap hides a
   const { apply } = await planOf('killed', 'killed:', incident);
   const race = () => Promise.all([good.delete(keys[0]), good.touch(keys[1], { ttlMs: HOUR_MS })]);
   await expect(apply(race, interruptAfter(0))).rejects.toThrow('lost');
-  await backUp('killed', '--full');
+  await backUpWithGap('killed');
   expect(await undo('killed', incident)).toMatchObject({ restore: 1, left: keys.slice(0, 2) });
   const { entries } = await good.page({ prefix: 'killed:', withExpiry: true, as: 'text' });
   expect(entries).toMatchObject([{ key: keys[1], value: 'bad', expiresAtMs: expect.any(Number) }, { value: 'old' }]);
@@ -228,7 +228,7 @@ test('going back leaves a large set if an application may have written the keys 
   const incident = await during('repair', () => putAll(keys, 'bad'));
   await expect(undo('repair', incident, interruptAfter(1))).rejects.toThrow('lost');
   await good.txn({ writes: keys.slice(500).map((key) => ({ type: 'put', key, value: 'old' })) });
-  await backUp('repair', '--full');
+  await backUpWithGap('repair');
   expect(await undo('repair', { ...incident, isBack: true })).toMatchObject({ restore: 0, gap: 100, torn: 1 });
   expect(await undo('repair', incident)).toMatchObject({ restore: 0, torn: 0, isStored: false });
 });
@@ -240,10 +240,10 @@ test("going back takes no application's write for its own, although a gap hides 
   // The first run loses the request for the flag, and the second that for the transaction.
   await expect(undo('alike', incident, interruptAfter(0))).rejects.toThrow('lost');
   await good.put(keys[0], 'old');
-  await backUp('alike', '--full');
+  await backUpWithGap('alike');
   await expect(undo('alike', incident, interruptAfter(0))).rejects.toThrow('lost');
   await Promise.all(keys.slice(1).map((key) => good.put(key, 'old')));
-  await backUp('alike', '--full');
+  await backUpWithGap('alike');
   expect(await undo('alike', { ...incident, isBack: true })).toMatchObject({ restore: 0, gap: 3, torn: 0 });
   expect(await valuesOf('alike')).toEqual(['old', 'old', 'old']);
 });

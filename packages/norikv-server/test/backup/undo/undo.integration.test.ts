@@ -2,7 +2,7 @@
 import { Rng, roundsFromEnv, seedFromEnv, sleep } from 'nori-testkit';
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
 import { textOf } from '../restore/source-groups.js';
-import { backUp, bad, cluster, good, interruptAfter, planOf, start, stop } from './harness.js';
+import { backUp, backUpWithGap, bad, cluster, good, interruptAfter, planOf, start, stop } from './harness.js';
 import { HOUR_MS, Model, type State, type Write } from './model.js';
 
 vi.setConfig({ testTimeout: 120_000, hookTimeout: 300_000 });
@@ -266,7 +266,7 @@ describe('an undo of release 0.8.0, which shifts the expiries that it restores',
 
   test('is finished after a gap', async () => {
     await expect((await planOf('shifted', 'killed:')).apply(shift, interruptAfter(0))).rejects.toThrow('lost');
-    await backUp('shifted', '--full');
+    await backUpWithGap('shifted');
     const { apply } = await planOf('shifted', 'killed:', { isOfRelease080: true });
     expect(await apply()).toMatchObject({ restore: 100, undone: 500, torn: 0, left: [] });
   });

@@ -212,6 +212,9 @@ test("every repeat fails over a torn transaction, also without an admin's token,
   await run('undo --yes --from b --go-back');
   expect(await values()).toEqual(['2', '40', '7']);
   expect(await run('undo --yes --from b --go-back', 1)).toContain('No undo is unfinished');
+  // The backups have the marks of the undo, but not those of going back.
+  expect(await run(undo.replace('latest', 'b2'), 1)).toMatch(/ARCHIVE_GAP: Only the log .*Run `norikv backup b`/);
+  await run('backup b');
   expect((await json(undo.replace('latest', 'b2'))).at(-1)).toMatchObject({ restored: 0, removed: 0, left: 10_001 });
 });
 
@@ -258,7 +261,7 @@ test('a new plan finds the set that an abandoned one has torn, once a backup has
   const { run, undo, values } = await interrupt();
   const again = undo.replace('latest', 'b2');
   expect(await run('undo --from b --abandon --yes', 7)).toContain('--since b1 --until b2 --finish-transactions`');
-  expect(await run(again, 1)).toMatch(/ARCHIVE_GAP: .*undone in part since the latest backup.*Run `norikv backup b/);
+  expect(await run(again, 1)).toMatch(/ARCHIVE_GAP: Only the log .*Run `norikv backup b/);
   await run('backup b --full');
   expect(await run(again.replace(' --yes', ''), 7)).toContain('undone in part');
   await run(again);
@@ -365,7 +368,7 @@ test.each([false, true])(
       const refusal = await run(undo, 1);
       expect(refusal).toMatch(/gap between b2 and b3.*ARCHIVE_GAP: .*1 of the keys.*Nothing was changed/s);
       const [since] = /--since \S+Z/.exec(refusal)!;
-      expect(await run(undo.replace('--since b1', since))).toContain('OK 3 restored, 1 removed');
+      expect(await run(undo.replace('--since b1', since))).toContain('OK 2 restored, 1 removed');
       await importAsAdvised(refusal);
     } else {
       expect(await run('history --from b --since b1')).not.toContain('gap');

@@ -29,6 +29,8 @@ export class Selection {
   readonly clients = new Map<string, number>();
   /** The keys of which a gap may hide a write that decides their step. If there are any, the plan must not be used. */
   hiddenKeys = 0;
+  /** Whether a write that only the watch has reported may have taken back an unfinished undo. */
+  needsMarks = false;
   hasIncrements = false;
   /** Whether a key is left because an undo with another selection has written it. */
   meetsOtherUndo = false;
@@ -83,7 +85,10 @@ export class Selection {
       this.#isWhollySelected.set(origin.setId, isSelected);
     if (isSelected && (before !== after || isUndo(origin))) this.#addSelected(change);
     if (isSelected || damage === undefined) return;
-    if (isInGap && damage.txn !== 0 && damage.later === 'nothing') this.#changedInGaps.push(damage.txn);
+    if (damage.txn !== 0 && damage.later === 'nothing') {
+      if (isInGap) this.#changedInGaps.push(damage.txn);
+      this.needsMarks ||= origin.source === 'cluster' && this.#history.isUnfinished(damage.setId);
+    }
     damage.follow(change, this.#nowMs);
   }
 

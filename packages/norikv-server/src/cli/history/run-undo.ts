@@ -202,16 +202,14 @@ class UndoCommand {
         `Backup ${first.id} is of release 0.6.0 or earlier, so the log after it may have undos without marks. Choose a later period. ${importAdvice(flags, first.id)}`,
       );
     }
-    if (
-      work.cluster.logsError !== undefined &&
-      (this.#context.journal.tornMs ?? -1) >= archive.backups.at(-1)!.timeMs
-    ) {
-      throw refusal(
-        `An undo has left a transaction undone in part since the latest backup, and only the log shows which. ${backupAdvice(flags)}`,
-      );
-    }
     const includesLocks = flags.includeLocks === true;
     const selection = await work.select({ clients: options.client, forces, includesLocks }, options);
+    const isTornSinceBackup = (this.#context.journal.tornMs ?? -1) >= archive.backups.at(-1)!.timeMs;
+    if (selection.needsMarks || (isTornSinceBackup && work.cluster.logsError !== undefined)) {
+      throw refusal(
+        `Only the log since the latest backup shows whether an earlier undo has left a transaction undone in part. ${backupAdvice(flags)}`,
+      );
+    }
     if (selection.hiddenKeys === 0) return selection;
     const endMs = Math.max(...gaps.map(({ toMs }) => toMs));
     const later =

@@ -107,6 +107,7 @@ export const CORE_FOLDERS: readonly string[] = [
   'watch',
   'cut',
   'snapshots',
+  'range-delete',
   // Maintenance.
   'backup',
   'integrity',

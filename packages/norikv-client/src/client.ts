@@ -1,23 +1,13 @@
 // The public API. Methods validate their arguments and submit operations to the dispatcher.
-import {
-  batchNeedsTxn,
-  Consistency,
-  type KeyHasher,
-  loadKeyHasher,
-  type TxnFields,
-  type TxnResultFields,
-  writeNeedsTxn,
-} from 'norikv-protocol';
+import { Consistency, type KeyHasher, loadKeyHasher, type TxnFields, type TxnResultFields } from 'norikv-protocol';
 import { ClusterWatch } from './cluster-watch.js';
 import { BaseClient } from './common/base-client.js';
 import { BATCH, checkCall, DELETE, GET, NO_OPTIONS, PUT, WATCH_CLUSTER } from './common/call-options.js';
 import { ChangeFeed } from './common/change-feed.js';
 import { checkKeyCount, checkSignal, checkTimeout, toConsistency, toMaxStaleness } from './common/checks.js';
 import { ClientScope, type Clock } from './common/client-scope.js';
-import { deletesInFlightMax } from './common/delete-prefix.js';
 import { detailsOf, errorText, invalidArgument, NoriError } from './common/errors.js';
 import { LockSession } from './common/lock-session.js';
-import type { WriteRow } from './common/rows.js';
 import { FIRST_SHARD_KEY, NO_KEY, Transactions } from './common/transactions.js';
 import type {
   AnyFormat,
@@ -38,7 +28,7 @@ import type {
 import type { UpdateHost } from './common/update.js';
 import { Dispatcher } from './dispatcher.js';
 import { LockDispatcher } from './lock-dispatcher.js';
-import { ALL_SHARDS, Operation, UNKNOWN_SHARD } from './operation.js';
+import { ALL_SHARDS, Operation, type OperationRow, UNKNOWN_SHARD } from './operation.js';
 import { type NoriClientOptions, type ResolvedOptions, resolveOptions } from './options.js';
 import {
   batchRows,
@@ -97,11 +87,6 @@ export class NoriClient extends BaseClient implements AsyncDisposable {
       updateHost: () => this.#updateHost(),
       scanSource: (range, timeoutMs, traceparent) =>
         new Scanner(dispatcher, range, timeoutMs, (key) => this.#shardOf(key), traceparent),
-      deleter: (options) => {
-        const traceparent = dispatcher.options.traceparent();
-        return (key) => this.#write(() => deleteRow(key, undefined), options, traceparent) as Promise<DeleteResult>;
-      },
-      deletesInFlightMax: deletesInFlightMax(dispatcher.options),
     });
     this.#dispatcher = dispatcher;
     this.#hasher = hasher;
@@ -116,7 +101,7 @@ export class NoriClient extends BaseClient implements AsyncDisposable {
    * With `lazy: true` it only checks the options, and the first operation connects.
    *
    * @throws NoriError `UNAVAILABLE` if no endpoint is reachable with a valid certificate, `UNAUTHENTICATED` if the
-   *   token is refused, `CLUSTER_MISMATCH` if a node belongs to another cluster or is older than 0.7.0,
+   *   token is refused, `CLUSTER_MISMATCH` if a node belongs to another cluster or is of an earlier release,
    *   `INVALID_ARGUMENT` for invalid options
    */
   static async connect(options: NoriClientOptions): Promise<NoriClient> {
@@ -134,12 +119,12 @@ export class NoriClient extends BaseClient implements AsyncDisposable {
   }
 
   put(key: Bytes, value: Bytes, options: PutOptions = NO_OPTIONS, extra?: never): Promise<PutResult> {
-    const makeRow = (): WriteRow => putRow(key, value, checkCall(options, PUT, extra));
+    const makeRow = (): OperationRow => putRow(key, value, checkCall(options, PUT, extra));
     return this.#scope.guard.rejection() ?? (this.#write(makeRow, options) as Promise<PutResult>);
   }
 
   delete(key: Bytes, options: DeleteOptions = NO_OPTIONS, extra?: never): Promise<DeleteResult> {
-    const makeRow = (): WriteRow => deleteRow(key, checkCall(options, DELETE, extra).ifVersion);
+    const makeRow = (): OperationRow => deleteRow(key, checkCall(options, DELETE, extra).ifVersion);
     return this.#scope.guard.rejection() ?? (this.#write(makeRow, options) as Promise<DeleteResult>);
   }
 
@@ -160,13 +145,13 @@ export class NoriClient extends BaseClient implements AsyncDisposable {
     const rows = batchRows(operations, atomic === false ? pendingSizeCheck(this.#dispatcher.options) : checkAtomicSize);
     if (rows.length === 0) return [];
     if (atomic === false) return this.#batchSeparately(rows, options);
-    if (batchNeedsTxn(rows)) return this.#transactions.write(rows, options);
-    const shard = this.#shardOf(rows[0]!.key);
+    // The leader of the highest shard coordinates a batch over several Raft groups.
+    const shard = Math.max(...rows.map(({ key }) => this.#shardOf(key)));
     const operation = new Operation(rows[0]!, Consistency.UNSPECIFIED, rows);
     return this.#submit(operation, shard, options) as Promise<BatchResult[]>;
   }
 
-  async #batchSeparately(rows: readonly WriteRow[], options: OperationOptions): Promise<BatchResult[]> {
+  async #batchSeparately(rows: readonly OperationRow[], options: OperationOptions): Promise<BatchResult[]> {
     const settled = await Promise.allSettled(
       rows.map((row) => this.#write(() => row, options) as Promise<BatchResult>),
     );
@@ -252,11 +237,10 @@ export class NoriClient extends BaseClient implements AsyncDisposable {
     }
   }
 
-  #write(makeRow: () => WriteRow, options: OperationOptions, traceparent?: string): Promise<unknown> {
+  #write(makeRow: () => OperationRow, options: OperationOptions, traceparent?: string): Promise<unknown> {
     if (this.#dispatcher.isFull) return this.#dispatcher.rejectOverload();
     try {
       const row = makeRow();
-      if (writeNeedsTxn(row)) return this.#transactions.write([row], options, traceparent).then(([result]) => result);
       return this.#submit(new Operation(row), this.#shardOf(row.key), options, traceparent);
     } catch (error) {
       return Promise.reject(asNoriError(error));

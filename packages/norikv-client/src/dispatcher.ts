@@ -44,7 +44,8 @@ const TENTATIVE: ReadonlySet<string> = new Set(['QUORUM_UNAVAILABLE', 'RESOURCE_
 /** The errors after which an attempt may be applied. */
 const AMBIGUOUS: ReadonlySet<string> = new Set(['COMMIT_TIMEOUT', 'OUTCOME_UNKNOWN', 'INTERNAL']);
 
-const detailsOf = ({ current, retryAfterMs }: ReportedError): Partial<NoriErrorDetails> => ({
+const detailsOf = ({ current, retryAfterMs, writeIndex }: ReportedError): Partial<NoriErrorDetails> => ({
+  writeIndex,
   ...(current && { current }),
   ...(retryAfterMs ? { retryAfterMs } : {}),
 });
@@ -547,7 +548,7 @@ export class Dispatcher implements LinkHost {
     this.#statistics.failed(finalCode);
     const text = unknown ? `The write may or may not have been applied. ${code}: ${message}` : message;
     const { keys } = operation;
-    const all = { attempts: operation.attempts ?? [], ...details, ...failedKey(code, message, keys) };
+    const all = { attempts: operation.attempts ?? [], ...details, ...failedKey(keys, details.writeIndex) };
     operation.reject(withoutStack(finalCode, text, all, cause === undefined ? {} : { cause }));
   }
 

@@ -159,7 +159,7 @@ export class KeyvNori extends EventEmitter {
     return (this.#isKeyv6 ? deleted : !deleted.includes(false)) as never;
   }
 
-  /** Deletes the keys of the namespace. It is not atomic. */
+  /** Deletes the keys of the namespace, as `deletePrefix` does. */
   async clear(extra?: never): Promise<void> {
     if (extra !== undefined) throw invalidArgument('clear takes no argument, because it deletes the whole namespace');
     if (this.#earlier.length > 0) throw sharingRefusal('nothing was cleared');

@@ -1,4 +1,4 @@
-import { Consistency, type ErrorCodeName, type OperationKind, type OperationRule, RULE_OF_KIND } from 'norikv-protocol';
+import { Consistency, type ErrorCodeName, type OperationRule, type RowKind, RULE_OF_KIND } from 'norikv-protocol';
 import { type Attempt, invalidArgument, keepAttempt, type NoriError } from './common/errors.js';
 import type { BatchResult, Version } from './common/types.js';
 import type { DeadlineEntry } from './deadlines.js';
@@ -25,11 +25,11 @@ export interface OperationHolder {
 
 /** One row of a frame: a request for one key. */
 export interface OperationRow {
-  readonly kind: OperationKind;
+  readonly kind: RowKind;
   readonly key: Uint8Array;
   /** The value of a put, the encoded request of a scan or transaction, and otherwise empty. */
   readonly value: Uint8Array;
-  /** 0 means no expiry. */
+  /** 0 means no expiry. For a put with an absolute expiry, it is that time. */
   readonly ttlMs: number;
   readonly ifAbsent: boolean;
   readonly ifVersion: Version | undefined;
@@ -69,7 +69,7 @@ export class Operation implements DeadlineEntry, OperationRow {
   readonly #resolve: Resolve;
   readonly #reject: Reject;
   state: OperationState = STATE.fresh;
-  readonly kind: OperationKind;
+  readonly kind: RowKind;
   readonly key: Uint8Array;
   readonly value: Uint8Array;
   readonly ttlMs: number;
@@ -238,6 +238,7 @@ export interface AttemptFailure {
   readonly code: ErrorCodeName;
   readonly message: string;
   readonly current: Version | undefined;
+  readonly writeIndex?: number | undefined;
   readonly leaderAddress: string;
   /** The term in which that node leads, or 0 if it is only the preferred leader. */
   readonly leaderTerm: number;

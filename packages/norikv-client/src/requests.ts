@@ -1,12 +1,12 @@
 // Builds the rows of the Node client and validates batches. Small keys and values are copied into shared slabs.
 import { LIMITS, OPERATION_KIND } from 'norikv-protocol';
 import { BATCH_DELETE, BATCH_PUT, checkCall } from './common/call-options.js';
-import type { PendingLimits } from './common/delete-prefix.js';
 import { invalidArgument, NoriError } from './common/errors.js';
-import { rowBuilders, type WriteRow } from './common/rows.js';
+import { rowBuilders } from './common/rows.js';
 import type { BatchOperation } from './common/types.js';
 import { valueOfPut } from './common/values.js';
 import type { OperationRow } from './operation.js';
+import type { ResolvedOptions } from './options.js';
 import { Slab } from './slab.js';
 
 export const pooledRows = rowBuilders(new Slab());
@@ -42,7 +42,10 @@ export const checkAtomicSize: SizeCheck = (count, bytes) => {
 
 /** Independent operations are all pending at once. */
 export const pendingSizeCheck =
-  ({ pendingOperationsMax, pendingBytesMax }: PendingLimits): SizeCheck =>
+  ({
+    pendingOperationsMax,
+    pendingBytesMax,
+  }: Pick<ResolvedOptions, 'pendingOperationsMax' | 'pendingBytesMax'>): SizeCheck =>
   (count, bytes) => {
     if (count <= pendingOperationsMax && bytes <= pendingBytesMax) return;
     const limit =
@@ -52,7 +55,7 @@ export const pendingSizeCheck =
     throw new NoriError('RESOURCE_EXHAUSTED', `The batch exceeds ${limit}, so nothing was sent. Split the call`);
   };
 
-const batchRow = (operation: BatchOperation, at: number): WriteRow => {
+const batchRow = (operation: BatchOperation, at: number): OperationRow => {
   if (operation?.type === 'put' || operation?.type === 'putJson')
     return putRow(operation.key, valueOfPut(operation), checkCall(operation, BATCH_PUT));
   if (operation?.type === 'delete') return deleteRow(operation.key, checkCall(operation, BATCH_DELETE).ifVersion);
@@ -60,7 +63,7 @@ const batchRow = (operation: BatchOperation, at: number): WriteRow => {
 };
 
 /** Checks the size after each row, so that an oversized batch is not copied. */
-export const batchRows = (operations: readonly BatchOperation[], checkSize: SizeCheck): WriteRow[] => {
+export const batchRows = (operations: readonly BatchOperation[], checkSize: SizeCheck): OperationRow[] => {
   if (!Array.isArray(operations)) throw invalidArgument('batch takes an array of operations');
   let bytes = 0;
   // `Array.from` visits the holes of a sparse array, which `map` would skip.

@@ -10,7 +10,7 @@ export const varintSize = (n: number): number =>
 
 /**
  * The output of {@link encodeFields}, which passes over a message twice: the first pass only measures it, and the
- * second fills the buffer. Field numbers must be below 16, so that a tag is one byte.
+ * second fills the buffer. The number of a `sint64` field must be below 16.
  */
 export class FieldWriter {
   /** Undefined in the first pass. */
@@ -72,7 +72,7 @@ export class FieldWriter {
 
   /** Begins a nested message. @returns the argument for {@link FieldWriter.leave} */
   enter(field: number): number {
-    if (this.#target === undefined) this.#lengths.push(++this.#at);
+    if (this.#target === undefined) this.#lengths.push((this.#at += varintSize(field << 3)));
     else this.#head(field, WIRE.bytes, this.#lengths[this.#nested]!);
     return this.#nested++;
   }

@@ -1,13 +1,5 @@
 // norikv-protocol: the messages, framing, key hash, error codes and limits shared by NoriKV clients and servers.
 
-export {
-  type BatchTxn,
-  type BatchWrite,
-  batchNeedsTxn,
-  batchTxn,
-  KEEP_TTL_OF_ABSENT_KEY,
-  writeNeedsTxn,
-} from './batch-txn.js';
 export { CLUSTER_ID_ANY, CLUSTER_ID_HEADER, isSuccessorClusterId, successorClusterId } from './cluster-id.js';
 export {
   ERROR_TABLE,
@@ -50,14 +42,11 @@ export {
 } from './gen/peer/v1/transactions_pb.js';
 export { hashTagOf, jumpHash, KEY_HASH_NAME, type KeyHasher, loadKeyHasher } from './key-hash.js';
 export {
-  EXPIRY_REVISION,
-  LATEST_REVISION,
   LIMITS,
   PORTS,
   PROTOCOL_REVISION,
   REVISION_HEADER,
   SHARD_COUNT_DEFAULT,
-  VIEWS_REVISION,
 } from './limits.js';
 export { type OperationColumns, OperationReader, validateOperationFrame } from './operation-frame.js';
 export {
@@ -67,6 +56,8 @@ export {
   type OperationKind,
   type OperationName,
   type OperationRule,
+  PUT_KIND,
+  type RowKind,
   RULE_OF_KIND,
   type WriteOption,
 } from './operation-kinds.js';
@@ -84,8 +75,10 @@ export {
   writeScanResponse,
 } from './scan-response.js';
 export {
+  type DeleteRangeFields,
   decodeTxnRequest,
   encodeTxnRequest,
+  isWritingTxn,
   type LockWaitFields,
   type TxnCheckFields,
   type TxnFields,

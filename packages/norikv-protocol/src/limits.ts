@@ -20,6 +20,10 @@ export const LIMITS = Object.freeze({
   scanLimitDefault: 1000,
   /** The largest page limit that a request may set. */
   scanLimitMax: 10_000,
+  /** Entries in a page of a listing if the request sets no limit. */
+  pageLimitDefault: 100,
+  /** The cursor of a listing, with any white space around it. */
+  cursorBytesMax: 4 * KIB,
   /** Key and value bytes in a scan page. A single entry may exceed it. */
   scanPageBytesMax: MIB,
   /** Checks, reads, writes and unchanged ranges in one transaction. */
@@ -50,15 +54,9 @@ export const LIMITS = Object.freeze({
   integerMax: Number.MAX_SAFE_INTEGER,
 } as const);
 
-/** The first `protocol_revision` with transactions and watch. */
-export const PROTOCOL_REVISION = 1;
-/** The first `protocol_revision` with expiry events, puts that keep the expiry, and lock queues. */
-export const EXPIRY_REVISION = 2;
-/** The first `protocol_revision` with views: snapshots and callback transactions. */
-export const VIEWS_REVISION = 3;
-/** The `protocol_revision` that a node of this release reports. */
-export const LATEST_REVISION = 4;
-/** The response header with the node's `protocol_revision`. It accompanies the cluster ID, from revision 4 on. */
+/** The `protocol_revision` that a node of this release reports, and the lowest that its SDKs accept. */
+export const PROTOCOL_REVISION = 5;
+/** The response header with the node's `protocol_revision`. It accompanies the cluster ID. */
 export const REVISION_HEADER = 'norikv-revision';
 
 /** Default ports of a node. */

@@ -3,7 +3,14 @@
 import { ProtocolError } from './errors.js';
 import { Consistency } from './gen/norikv/v1/types_pb.js';
 import { LIMITS } from './limits.js';
-import { type OperationKind, type OperationRule, RULE_OF_KIND, type WriteOption } from './operation-kinds.js';
+import {
+  OPERATION_KIND,
+  type OperationKind,
+  type OperationRule,
+  PUT_KIND,
+  RULE_OF_KIND,
+  type WriteOption,
+} from './operation-kinds.js';
 
 /** The fields of `norikv.v1.OperationFrame`; the generated message has this shape too. */
 export interface OperationColumns {
@@ -234,7 +241,7 @@ export class OperationReader {
   row = -1;
   /** The operation's ID: the frame's `first_id` plus the row. */
   id = 0;
-  /** One of `OPERATION_KIND`; 0 before the first {@link next}. */
+  /** One of `OPERATION_KIND`, which has one kind for all puts; 0 before the first {@link next}. */
   kind = 0 as OperationKind;
   key: Uint8Array = NO_BYTES;
   /** Empty unless the row is a put. */
@@ -254,6 +261,10 @@ export class OperationReader {
   ageMs = 0;
   /** 0 means no expiry. */
   ttlMs = 0;
+  /** The row is a put that keeps the TTL. */
+  keepTtl = false;
+  /** Set if the row is a put with an absolute expiry. 0: the frame lacks that expiry. */
+  expiresAtMs: number | undefined = undefined;
   ifAbsent = false;
   /** Whether `ifVersionTerm` and `ifVersionIndex` are the version the key must have. */
   ifVersion = false;
@@ -290,7 +301,7 @@ export class OperationReader {
     const rule = RULE_OF_KIND[kind];
     if (rule === undefined) throw new ProtocolError('PROTOCOL_MALFORMED', unknownKind(row, kind));
     this.id = frame.firstId + row;
-    this.kind = kind;
+    this.kind = kind >= PUT_KIND.keepTtl ? OPERATION_KIND.put : kind;
     this.key = frame.keys[row]!;
     const timeouts = frame.timeoutsMs;
     this.timeoutMs = timeouts.length === 0 ? 0 : timeouts.length === 1 ? timeouts[0]! : timeouts[row]!;
@@ -321,14 +332,19 @@ export class OperationReader {
 
   #clearWriteFields(): void {
     this.sequence = this.ageMs = this.ttlMs = this.atomicCount = 0;
-    this.ifAbsent = this.ifVersion = false;
+    this.ifAbsent = this.ifVersion = this.keepTtl = false;
+    this.expiresAtMs = undefined;
   }
 
   #readWriteFields(frame: OperationColumns, row: number): void {
     this.sequence = frame.sequences.length === 0 ? 0 : frame.sequences[this.#write]!;
     this.ageMs = frame.agesMs.length === 0 ? 0 : frame.agesMs[this.#write]!;
     this.#write++;
-    this.ttlMs = frame.ttlRows[this.#ttl] === row ? frame.ttlsMs[this.#ttl++]! : 0;
+    const timeMs = frame.ttlRows[this.#ttl] === row ? frame.ttlsMs[this.#ttl++]! : 0;
+    const isAbsolute = frame.kinds[row] === PUT_KIND.expiresAt;
+    this.ttlMs = isAbsolute ? 0 : timeMs;
+    this.expiresAtMs = isAbsolute ? timeMs : undefined;
+    this.keepTtl = frame.kinds[row] === PUT_KIND.keepTtl;
     this.ifAbsent = frame.ifAbsentRows[this.#ifAbsent] === row;
     if (this.ifAbsent) this.#ifAbsent++;
     this.ifVersion = frame.ifVersionRows[this.#ifVersion] === row;

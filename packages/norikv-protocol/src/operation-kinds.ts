@@ -118,9 +118,17 @@ export type AtomicKind = {
     : never;
 }[OperationName];
 
+/** The further bytes of a put in the `kinds` column. They say what its element of `ttls_ms` means. */
+export const PUT_KIND = Object.freeze({ keepTtl: 7, expiresAt: 8 } as const);
+
+/** A byte of the `kinds` column. */
+export type RowKind = OperationKind | (typeof PUT_KIND)[keyof typeof PUT_KIND];
+
 const indexRules = (): readonly (OperationRule | undefined)[] => {
   const rules = new Array<OperationRule | undefined>(256).fill(undefined);
   for (const [name, kind] of Object.entries(OPERATION_KIND)) rules[kind] = OPERATIONS[name as OperationName];
+  rules[PUT_KIND.keepTtl] = { ...OPERATIONS.put, title: 'put that keeps the TTL', options: ['ifVersion', 'atomic'] };
+  rules[PUT_KIND.expiresAt] = { ...OPERATIONS.put, title: 'put with an absolute expiry' };
   return rules;
 };
 

@@ -17,12 +17,16 @@ export interface ScanRequestFields {
   readonly withExpiry: boolean;
   readonly keysOnly: boolean;
   readonly countOnly: boolean;
-  readonly forDelete: boolean;
   readonly view?: Uint8Array | undefined;
   /** Only for the first page. */
   readonly openSnapshot?: boolean | undefined;
   /** With `openSnapshot`: no page follows one that reaches its limit. */
   readonly limitIsTotal?: boolean | undefined;
+  /** Selects a page of a listing. Empty for its first page. */
+  readonly cursor?: Uint8Array | undefined;
+  /** In a transaction view: the keys that the transaction has written, and those that it has deleted. */
+  readonly addedKeys?: readonly Uint8Array[] | undefined;
+  readonly removedKeys?: readonly Uint8Array[] | undefined;
 }
 
 /** Encodes the request for the page that follows `token`, to the same bytes as protobuf-es. */
@@ -41,8 +45,10 @@ export const encodeScanRequest = (fields: ScanRequestFields, token: Uint8Array, 
     to.integer(11, Number(scan.withExpiry));
     to.integer(12, Number(scan.keysOnly));
     to.integer(13, Number(scan.countOnly));
-    to.integer(14, Number(scan.forDelete));
     if (scan.view !== undefined) to.bytes(15, scan.view);
     if (scan.openSnapshot) to.integer(16, 1);
     if (scan.limitIsTotal) to.integer(17, 1);
+    if (scan.cursor !== undefined) to.element(18, scan.cursor);
+    for (const key of scan.addedKeys ?? []) to.element(19, key);
+    for (const key of scan.removedKeys ?? []) to.element(20, key);
   });

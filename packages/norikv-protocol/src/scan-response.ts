@@ -7,7 +7,7 @@ export interface ScanResponseEntry {
   readonly key: Uint8Array;
   readonly value: Uint8Array;
   readonly version: { readonly term: number; readonly index: number };
-  /** 0: never. Absent unless the request has `with_expiry` and the node supports it. */
+  /** 0: never. Absent unless the request has `with_expiry`. */
   readonly expiresAtMs?: number;
 }
 
@@ -22,6 +22,11 @@ export interface ScanResponsePage {
   readonly covered?: KeyRangeFields;
   /** With `open_snapshot`: the view for the following pages, if there are any. */
   readonly view?: Uint8Array;
+  /** For a page of a listing: the cursors of its neighbours. Each is absent at its end of the listing. */
+  readonly cursor?: string | undefined;
+  readonly previous?: string | undefined;
+  /** The page of a listing was read from its end. */
+  readonly backward?: boolean;
 }
 
 /** Protobuf tags: field number << 3 | wire type. */
@@ -31,6 +36,9 @@ const TAG = {
   count: 0x18,
   covered: 0x22,
   view: 0x2a,
+  cursor: 0x32,
+  previous: 0x3a,
+  backward: 0x40,
   start: 0x0a,
   end: 0x12,
   key: 0x0a,
@@ -41,11 +49,12 @@ const TAG = {
   index: 0x10,
 } as const;
 const NO_BYTES = /* @__PURE__ */ new Uint8Array(0);
+const UTF8 = /* @__PURE__ */ new TextDecoder();
 const NO_VERSION: VersionFields = { term: 0, index: 0 };
 
 // Fields with default values are omitted, except for the optional expiry.
 const numberSize = (value: number): number => (value === 0 ? 0 : 1 + varintSize(value));
-const bytesSize = ({ length }: Uint8Array): number => numberSize(length) + length;
+const bytesSize = ({ length }: Uint8Array | string): number => numberSize(length) + length;
 const rangeSize = ({ start, end }: KeyRangeFields): number => bytesSize(start) + bytesSize(end);
 const versionSize = ({ version }: ScanResponseEntry): number => numberSize(version.term) + numberSize(version.index);
 const expirySize = ({ expiresAtMs }: ScanResponseEntry): number =>
@@ -69,6 +78,14 @@ const writeBytes = (target: Uint8Array, offset: number, tag: number, bytes: Uint
   return at + bytes.length;
 };
 
+/** A cursor is ASCII. */
+const writeCursor = (target: Uint8Array, offset: number, tag: number, cursor = ''): number => {
+  if (cursor === '') return offset;
+  let at = writeField(target, offset, tag, cursor.length);
+  for (let i = 0; i < cursor.length; i++) target[at++] = cursor.charCodeAt(i);
+  return at;
+};
+
 /** The encoded size of a page. */
 export const scanResponseSize = ({
   entries,
@@ -76,8 +93,12 @@ export const scanResponseSize = ({
   count = 0,
   covered,
   view = NO_BYTES,
+  cursor = '',
+  previous = '',
+  backward = false,
 }: ScanResponsePage): number => {
   let size = bytesSize(nextToken) + numberSize(count) + bytesSize(view);
+  size += bytesSize(cursor) + bytesSize(previous) + numberSize(Number(backward));
   if (covered !== undefined) size += 1 + varintSize(rangeSize(covered)) + rangeSize(covered);
   for (const entry of entries) {
     const length = entrySize(entry, versionSize(entry));
@@ -107,7 +128,10 @@ export const writeScanResponse = (page: ScanResponsePage, target: Uint8Array, of
     at = writeBytes(target, at, TAG.start, page.covered.start);
     at = writeBytes(target, at, TAG.end, page.covered.end);
   }
-  return writeBytes(target, at, TAG.view, page.view ?? NO_BYTES);
+  at = writeBytes(target, at, TAG.view, page.view ?? NO_BYTES);
+  at = writeCursor(target, at, TAG.cursor, page.cursor);
+  at = writeCursor(target, at, TAG.previous, page.previous);
+  return page.backward ? writeField(target, at, TAG.backward, 1) : at;
 };
 
 /**
@@ -140,6 +164,7 @@ export class ScanResponseDecoder extends FieldReader {
     let count = 0;
     let covered: KeyRangeFields | undefined;
     let view: Uint8Array = NO_BYTES;
+    let listed: Pick<ScanResponsePage, 'cursor' | 'previous' | 'backward'> | undefined;
     this.begin(new Uint8Array(message.buffer, message.byteOffset, message.length));
     while (this.hasMore) {
       const tag = this.tag();
@@ -148,12 +173,16 @@ export class ScanResponseDecoder extends FieldReader {
       else if (tag >>> 3 === 3) count = this.integer(tag & 7);
       else if (tag >>> 3 === 4) covered = this.keyRange(tag & 7, covered);
       else if (tag >>> 3 === 5) view = this.ownBytes(tag & 7);
+      else if (tag >>> 3 === 6) listed = { ...listed, cursor: UTF8.decode(this.bytes(tag & 7)) };
+      else if (tag >>> 3 === 7) listed = { ...listed, previous: UTF8.decode(this.bytes(tag & 7)) };
+      else if (tag >>> 3 === 8) listed = { ...listed, backward: this.uint32(tag & 7) !== 0 };
       else this.skip(tag & 7);
     }
     this.begin(NO_BYTES);
     const page = count === 0 ? { entries, nextToken } : { entries, nextToken, count };
     const inView = covered === undefined ? page : { ...page, covered };
-    return view.length === 0 ? inView : { ...inView, view };
+    const opened = view.length === 0 ? inView : { ...inView, view };
+    return listed === undefined ? opened : { ...opened, ...listed };
   }
 
   #entry(wire: number): ScanResponseEntry {

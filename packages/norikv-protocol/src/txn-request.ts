@@ -40,6 +40,19 @@ export interface LockWaitFields {
   readonly leave: boolean;
 }
 
+/** A `DeleteRange`. */
+export interface DeleteRangeFields {
+  readonly prefix: Uint8Array;
+  /** Undefined if unbounded. */
+  readonly start?: Uint8Array | undefined;
+  readonly startExclusive: boolean;
+  /** Undefined if unbounded. */
+  readonly end?: Uint8Array | undefined;
+  readonly endInclusive: boolean;
+  /** Undefined in the first request. */
+  readonly step?: Uint8Array | undefined;
+}
+
 /** A `TxnRequest` without its identity. */
 export interface TxnFields {
   readonly checks: readonly TxnCheckFields[];
@@ -57,26 +70,26 @@ export interface TxnFields {
   readonly snapshotPrefix?: Uint8Array | undefined;
   /** Undefined: linearizable. */
   readonly consistency?: 'lease' | 'linearizable' | undefined;
+  readonly getMany?: 'keep' | 'last' | undefined;
+  readonly deleteRange?: DeleteRangeFields | undefined;
 }
 
-interface ViewFields {
-  view?: Uint8Array | undefined;
+/** Whether a request needs an idempotency key, and a write row. */
+export const isWritingTxn = ({ writes, deleteRange }: Pick<TxnFields, 'writes' | 'deleteRange'>): boolean =>
+  writes.length > 0 || deleteRange !== undefined;
+
+type Mutable<T> = { -readonly [Name in keyof T]: T[Name] };
+
+type ViewFields = Mutable<Omit<TxnFields, 'checks' | 'reads' | 'writes' | 'unchanged'>> & {
   unchanged?: KeyRangeFields[];
-  openView?: TxnFields['openView'];
-  closeView?: boolean;
-  scanPrefix?: Uint8Array | undefined;
-  implicit?: boolean;
-  run?: number;
-  contended?: Uint8Array | undefined;
-  snapshotPrefix?: Uint8Array | undefined;
-  consistency?: TxnFields['consistency'];
-}
+};
 
 /** In the order of their numbers, which start at 1. */
 const CHECK_KINDS = ['version', 'absent', 'present'] as const;
 const WRITE_KINDS = ['put', 'delete', 'increment', 'touch', 'put', 'put'] as const;
 const VIEW_KINDS = ['snapshot', 'transaction'] as const;
 const CONSISTENCIES = ['lease', 'linearizable'] as const;
+const GET_MANY = ['keep', 'last'] as const;
 const PUT_KEEP_TTL = 5;
 const PUT_EXPIRES_AT = 6;
 const NO_BYTES = /* @__PURE__ */ new Uint8Array(0);
@@ -121,6 +134,19 @@ const writeTxn = (txn: TxnFields, to: FieldWriter): void => {
   if (txn.contended !== undefined) to.bytes(13, txn.contended);
   if (txn.consistency !== undefined) to.integer(14, CONSISTENCIES.indexOf(txn.consistency) + 1);
   if (txn.snapshotPrefix !== undefined) to.bytes(15, txn.snapshotPrefix);
+  if (txn.getMany !== undefined) to.integer(16, GET_MANY.indexOf(txn.getMany) + 1);
+  if (txn.deleteRange !== undefined) writeDeleteRange(txn.deleteRange, to);
+};
+
+const writeDeleteRange = (range: DeleteRangeFields, to: FieldWriter): void => {
+  const nested = to.enter(17);
+  to.bytes(1, range.prefix);
+  if (range.start !== undefined) to.element(2, range.start);
+  to.integer(3, Number(range.startExclusive));
+  if (range.end !== undefined) to.element(4, range.end);
+  to.integer(5, Number(range.endInclusive));
+  if (range.step !== undefined) to.bytes(6, range.step);
+  to.leave(nested);
 };
 
 const writeUnchanged = ({ start, end }: KeyRangeFields, to: FieldWriter): void => {
@@ -148,15 +174,11 @@ const invalid = (message: string): never => {
 
 const nonEmpty = (bytes: Uint8Array): Uint8Array | undefined => (bytes.length > 0 ? bytes : undefined);
 
-const viewKindOf = (number: number): TxnFields['openView'] =>
-  number === 0
-    ? undefined
-    : (VIEW_KINDS[number - 1] ?? invalid(`open_view is ${number}: allowed are 1 (snapshot), 2 (transaction)`));
-
-const consistencyOf = (number: number): TxnFields['consistency'] =>
-  number === 0
-    ? undefined
-    : (CONSISTENCIES[number - 1] ?? invalid(`consistency is ${number}: allowed are 1 (lease), 2 (linearizable)`));
+/** The name of an enum's value. Undefined for 0. */
+const choiceOf = <Name>(field: string, names: readonly Name[], number: number): Name | undefined => {
+  if (number <= names.length) return names[number - 1];
+  return invalid(`${field} is ${number}: allowed are ${names.map((name, at) => `${at + 1} (${name})`).join(', ')}`);
+};
 
 class TxnRequestDecoder extends FieldReader {
   constructor() {
@@ -193,16 +215,40 @@ class TxnRequestDecoder extends FieldReader {
     else if (tag >>> 3 === 7) {
       fields.unchanged ??= [];
       fields.unchanged.push(this.keyRange(wire));
-    } else if (tag >>> 3 === 8) fields.openView = viewKindOf(this.uint32(wire));
+    } else if (tag >>> 3 === 8) fields.openView = choiceOf('open_view', VIEW_KINDS, this.uint32(wire));
     else if (tag >>> 3 === 9) fields.closeView = this.uint32(wire) !== 0;
     else if (tag >>> 3 === 10) fields.scanPrefix = nonEmpty(this.bytes(wire));
     else if (tag >>> 3 === 11) fields.implicit = this.uint32(wire) !== 0;
     else if (tag >>> 3 === 12) fields.run = this.uint32(wire);
     else if (tag >>> 3 === 13) fields.contended = nonEmpty(this.bytes(wire));
-    else if (tag >>> 3 === 14) fields.consistency = consistencyOf(this.uint32(wire));
+    else if (tag >>> 3 === 14) fields.consistency = choiceOf('consistency', CONSISTENCIES, this.uint32(wire));
     else if (tag >>> 3 === 15) fields.snapshotPrefix = nonEmpty(this.bytes(wire));
+    else if (tag >>> 3 === 16) fields.getMany = choiceOf('get_many', GET_MANY, this.uint32(wire));
+    else if (tag >>> 3 === 17) fields.deleteRange = this.#deleteRange(wire, fields.deleteRange);
     else this.skip(wire);
     return fields;
+  }
+
+  #deleteRange(wire: number, earlier: DeleteRangeFields | undefined): DeleteRangeFields {
+    const outerEnd = this.enter(wire);
+    const range: Mutable<DeleteRangeFields> = {
+      prefix: NO_BYTES,
+      startExclusive: false,
+      endInclusive: false,
+      ...earlier,
+    };
+    while (this.hasMore) {
+      const tag = this.tag();
+      if (tag >>> 3 === 1) range.prefix = this.bytes(tag & 7);
+      else if (tag >>> 3 === 2) range.start = this.bytes(tag & 7);
+      else if (tag >>> 3 === 3) range.startExclusive = this.uint32(tag & 7) !== 0;
+      else if (tag >>> 3 === 4) range.end = this.bytes(tag & 7);
+      else if (tag >>> 3 === 5) range.endInclusive = this.uint32(tag & 7) !== 0;
+      else if (tag >>> 3 === 6) range.step = nonEmpty(this.bytes(tag & 7));
+      else this.skip(tag & 7);
+    }
+    this.leave(outerEnd);
+    return range;
   }
 
   /** @param earlier a previous occurrence of the field, which protobuf merges with this one */

@@ -26,8 +26,12 @@ export type TxnResultFields =
       /** Undefined for an absent key. */
       readonly reads: readonly (TxnReadFields | undefined)[];
       readonly writes: readonly TxnWriteResultFields[];
-      /** The view that `openView` has opened. */
+      /** The view that `openView` or `getMany` has opened. */
       readonly view?: Uint8Array;
+      /** For `deleteRange`: how many keys this request has deleted. Absent means 0. */
+      readonly deleted?: number;
+      /** For `deleteRange`: the step of the next request. Absent: the range is deleted. */
+      readonly nextStep?: Uint8Array | undefined;
     }
   | {
       readonly ok: false;
@@ -74,6 +78,8 @@ const writeResult = (result: TxnResultFields, to: FieldWriter): void => {
     to.leave(nested);
   }
   if (result.view !== undefined) to.bytes(4, result.view);
+  to.integer(5, result.deleted ?? 0);
+  if (result.nextStep !== undefined) to.bytes(6, result.nextStep);
 };
 
 /** Encodes a result to the same bytes as protobuf-es. */
@@ -89,17 +95,19 @@ class TxnResponseDecoder extends FieldReader {
     let failure: TxnResultFields | undefined;
     const reads: (TxnReadFields | undefined)[] = [];
     const writes: TxnWriteResultFields[] = [];
-    let view: Uint8Array = NO_BYTES;
+    const extra: { view?: Uint8Array; deleted?: number; nextStep?: Uint8Array } = {};
     this.begin(message);
     while (this.hasMore) {
       const tag = this.tag();
       if (tag >>> 3 === 1) failure = this.#failure(tag & 7);
       else if (tag >>> 3 === 2) reads.push(this.#read(tag & 7));
       else if (tag >>> 3 === 3) writes.push(this.#write(tag & 7));
-      else if (tag >>> 3 === 4) view = this.bytes(tag & 7).slice();
+      else if (tag >>> 3 === 4) extra.view = new Uint8Array(this.bytes(tag & 7));
+      else if (tag >>> 3 === 5) extra.deleted = this.uint32(tag & 7);
+      else if (tag >>> 3 === 6) extra.nextStep = new Uint8Array(this.bytes(tag & 7));
       else this.skip(tag & 7);
     }
-    return failure ?? (view.length === 0 ? { ok: true, reads, writes } : { ok: true, reads, writes, view });
+    return failure ?? { ok: true, reads, writes, ...extra };
   }
 
   #failure(wire: number): TxnResultFields {

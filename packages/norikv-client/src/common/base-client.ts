@@ -1,4 +1,3 @@
-import { LIMITS } from 'norikv-protocol';
 import {
   CLIENT_READS,
   checkCall,
@@ -28,7 +27,6 @@ import { checkBounds, checkPrefix } from './range-checks.js';
 import { type AnyScan, type AnyScanOptions, RangeReader } from './range-reader.js';
 import type { RecipeClient } from './recipe-client.js';
 import type { RowBuilders } from './rows.js';
-import { iterateScan } from './scan-iterator.js';
 import { type ScanRange, type ScanSource, scanRange } from './scan-pages.js';
 import { SnapshotReader, SnapshotView } from './snapshot.js';
 import { runTransact } from './transact.js';
@@ -115,10 +113,6 @@ interface ClientBackend {
   updateHost(): UpdateHost;
   /** The same for the pages of one scan. `timeoutMs` defaults to the client's. */
   scanSource(range: ScanRange, timeoutMs: number | undefined, traceparent?: string): ScanSource;
-  /** The same for the deletes of one `deletePrefix`. */
-  deleter(options: OperationOptions): (key: Uint8Array) => Promise<DeleteResult>;
-  /** How many of those may be in flight. */
-  readonly deletesInFlightMax: number;
 }
 
 /**
@@ -483,8 +477,8 @@ export abstract class BaseClient {
   }
 
   /**
-   * Deletes the keys with a prefix, and resolves to their number. It is not atomic: readers and watchers see each
-   * deletion, and a key that is written meanwhile may remain. An empty prefix needs `{ all: true }`.
+   * Deletes the keys that a prefix has at one instant, and resolves to their number. A key that is written later stays.
+   * Up to 1,000 keys go atomically, and more in steps. An empty prefix needs `{ all: true }`.
    *
    * @throws NoriError `PERMISSION_DENIED` unless one write grant covers the prefix. After a failure, `details.deleted`
    *   is the number of keys that were deleted, and another call deletes the rest
@@ -510,27 +504,9 @@ export abstract class BaseClient {
     return this.#deleteKeys('deleteRange', range, options);
   }
 
-  #deleteKeys(method: string, selected: ScanRange, { timeoutMs, signal }: OperationOptions): Promise<number> {
-    const range = { ...selected, keysOnly: true, forDelete: true };
-    const { clock } = this.#backend.scope;
-    const limits = {
-      clock,
-      total: Number.POSITIVE_INFINITY,
-      page: LIMITS.scanLimitDefault,
-      signal: checkSignal(signal),
-    };
-    const keys = iterateScan(
-      this.#scanSource(range, { timeoutMs, snapshot: false }),
-      range,
-      limits,
-    ) as AsyncIterable<ScanKey>;
-    return deleteKeys(
-      method,
-      keys,
-      this.#backend.deleter({ timeoutMs, signal }),
-      this.#backend.deletesInFlightMax,
-      signal,
-    );
+  #deleteKeys(method: string, range: ScanRange, { timeoutMs, signal }: OperationOptions): Promise<number> {
+    if (timeoutMs !== undefined) checkTimeout(timeoutMs);
+    return deleteKeys(method, this.#viewHost(), range, { timeoutMs, signal: checkSignal(signal) });
   }
 
   #scanSource(range: ScanRange, { timeoutMs, snapshot }: CountOptions): ScanSource {

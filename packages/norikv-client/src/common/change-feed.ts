@@ -449,8 +449,7 @@ export class ChangeFeed<Stream extends WatchStream = WatchStream> implements Wat
       this.#wasRefused = true;
       return undefined;
     }
-    // A node of 0.7.0 refuses a `resume` with COMPACTED.
-    if (code === 'COMPACTED' && (this.#policy.reloads || (this.#isLoading && this.#cursor !== ''))) this.#cursor = '';
+    if (code === 'COMPACTED' && this.#policy.reloads) this.#cursor = '';
     else if (isPermanent(failure)) throw failure;
     const nowMs = this.#scope.clock.now();
     if (mismatch === undefined) this.#foreignSinceMs = undefined;

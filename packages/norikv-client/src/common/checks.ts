@@ -73,7 +73,7 @@ const CONSISTENCIES: Readonly<Record<Consistency, number>> = {
 /** The wire field is a uint32. */
 const STALENESS_MAX_MS = 0xffff_ffff;
 
-/** Converts a consistency level to its protobuf enum value. Never 0, which a node of 0.7.0 takes for `lease`. */
+/** Converts a consistency level to its protobuf enum value. */
 export const toConsistency = (consistency: Consistency | undefined): number => {
   if (consistency === undefined) return CONSISTENCIES.linearizable;
   if (Object.hasOwn(CONSISTENCIES, consistency)) return CONSISTENCIES[consistency];

@@ -1,22 +1,10 @@
-// Deletes the keys of a scan in batches of ordinary deletes. Each is deduplicated, so retries keep the count exact.
+// Range deletes. A node does the work, one step for each request.
 import { NOT_FOR_DELETE } from 'nori-observe/option-names';
-import { LIMITS } from 'norikv-protocol';
+import type { DeleteRangeFields } from 'norikv-protocol';
 import { checkFlag } from './checks.js';
 import { detailsOf, invalidArgument, NoriError } from './errors.js';
-import type { Bytes, DeleteResult, KeyRange, ScanKey } from './types.js';
-
-export interface PendingLimits {
-  readonly pendingOperationsMax: number;
-  readonly pendingBytesMax: number;
-}
-
-const BATCH_KEYS = 256;
-/** A Raft group keeps 1,024 outcomes per client for retries, and other callers need some. */
-const IN_FLIGHT_MAX = 3 * BATCH_KEYS;
-
-/** The deletes of one call leave half of the client's pending limits to its other callers. */
-export const deletesInFlightMax = ({ pendingOperationsMax, pendingBytesMax }: PendingLimits): number =>
-  Math.max(1, Math.floor(Math.min(IN_FLIGHT_MAX, pendingOperationsMax / 2, pendingBytesMax / LIMITS.keyBytesMax / 2)));
+import type { Bytes, KeyRange, OperationOptions } from './types.js';
+import { EMPTY_TXN, type ViewHost } from './view-reader.js';
 
 /** An unset variable must not empty the store. @throws NoriError `INVALID_ARGUMENT` */
 export const checkDeletePrefix = (prefix: Bytes, all: boolean | undefined): void => {
@@ -35,48 +23,33 @@ export const checkDeleteRange = (range: KeyRange): void => {
     throw invalidArgument('deleteRange needs a prefix or both bounds. For all keys, use deletePrefix');
 };
 
-/**
- * Returns the number of keys that existed. Batches overlap, but none starts more than `inFlightMax` keys after the
- * oldest unsettled one: later deletes could otherwise evict the outcome of one that is being retried.
- *
- * @throws NoriError with `details.deleted`, once no delete is in flight
- */
+/** Returns the number of deleted keys. @throws NoriError with `details.deleted` */
 export const deleteKeys = async (
   method: string,
-  keys: AsyncIterable<ScanKey>,
-  deleteKey: (key: Uint8Array) => Promise<DeleteResult>,
-  inFlightMax: number,
-  signal: AbortSignal | undefined,
+  host: ViewHost,
+  range: DeleteRangeFields,
+  options: OperationOptions,
 ): Promise<number> => {
-  const batchSize = Math.min(BATCH_KEYS, inFlightMax);
-  const batch: Uint8Array[] = [];
-  const inFlight: Promise<void>[] = [];
-  const errors: NoriError[] = [];
   let deleted = 0;
-  const send = async (): Promise<void> => {
-    for (const result of await Promise.allSettled(batch.splice(0).map((key) => deleteKey(key)))) {
-      if (result.status === 'rejected') errors.push(result.reason);
-      else if (result.value.deleted) deleted++;
-    }
-  };
-  const fail = (error: NoriError): void => void errors.push(error);
+  let step: Uint8Array | undefined;
   try {
-    for await (const { key } of keys) {
-      if (errors.length > 0) break;
-      if (batch.push(key) < batchSize) continue;
-      inFlight.push(send().catch(fail));
-      if ((inFlight.length + 1) * batchSize > inFlightMax) await inFlight.shift();
-      if (errors.length > 0) break;
-    }
-    if (errors.length === 0) await send();
+    do {
+      const response = await host.send({ ...EMPTY_TXN, deleteRange: { ...range, step } }, options);
+      if (!response.ok) throw new NoriError('INTERNAL', 'A node has rejected a step');
+      deleted += response.deleted ?? 0;
+      step = response.nextStep;
+    } while (step !== undefined);
+    return deleted;
   } catch (error) {
-    fail(error as NoriError);
+    const cause = error as NoriError;
+    const { code, message } = cause;
+    const count = `${code === 'OUTCOME_UNKNOWN' ? 'at least ' : ''}${deleted} ${deleted === 1 ? 'key' : 'keys'}`;
+    const text = `${method} stopped after deleting ${count}: ${message}`;
+    throw new NoriError(
+      options.signal?.aborted ? 'CANCELLED' : code,
+      text,
+      { ...detailsOf(cause), deleted },
+      { cause },
+    );
   }
-  await Promise.all(inFlight);
-  const cause = errors.find(({ code }) => code === 'OUTCOME_UNKNOWN') ?? errors[0];
-  if (cause === undefined) return deleted;
-  const { code, message } = cause;
-  const count = `${code === 'OUTCOME_UNKNOWN' ? 'at least ' : ''}${deleted} ${deleted === 1 ? 'key' : 'keys'}`;
-  const text = `${method} stopped after deleting ${count}: ${message}`;
-  throw new NoriError(signal?.aborted ? 'CANCELLED' : code, text, { ...detailsOf(cause), deleted }, { cause });
 };

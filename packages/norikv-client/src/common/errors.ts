@@ -47,6 +47,11 @@ export interface NoriErrorDetails {
   readonly lastKey?: Uint8Array | undefined;
   /** For a delete of many keys: the number deleted. A lower bound after `OUTCOME_UNKNOWN` and `CANCELLED`. */
   readonly deleted?: number | undefined;
+  /**
+   * The position of the failed write in its request, by which the sender finds `key`. It is not enumerable.
+   * @internal
+   */
+  readonly writeIndex?: number | undefined;
 }
 
 const BRAND = Symbol.for('norikv.error');
@@ -70,11 +75,12 @@ export class NoriError extends Error {
   ) {
     super(message, options);
     this.code = code;
-    const { key, lastKey, ...shown } = details;
+    const { key, lastKey, writeIndex, ...shown } = details;
     this.details = { attempts: [], ...shown };
     // Loggers print what is enumerable.
     if (key !== undefined) Object.defineProperty(this.details, 'key', { value: key });
     if (lastKey !== undefined) Object.defineProperty(this.details, 'lastKey', { value: lastKey });
+    if (writeIndex !== undefined) Object.defineProperty(this.details, 'writeIndex', { value: writeIndex });
   }
 }
 

@@ -1,43 +1,41 @@
 // Reads the keys of a `getMany` at one instant.
-import { LIMITS } from 'norikv-protocol';
 import { checkTimeout, toTxnConsistency } from './checks.js';
 import { NoriError } from './errors.js';
 import { Restarts } from './restarts.js';
 import { SnapshotView } from './snapshot.js';
 import type { CurrentReadOptions, GetResult } from './types.js';
-import { EMPTY_TXN, entriesOf, readsOf, type ViewHost } from './view-reader.js';
+import { EMPTY_TXN, entriesOf, readInParts, type ViewHost } from './view-reader.js';
 
-/** Uses one read-only transaction if the keys and their values fit in one, and otherwise a snapshot. */
+/** If one response does not hold all values, the node opens a snapshot, and closes it with the last. */
 export const getAtOneInstant = async (
   host: ViewHost,
   keys: readonly Uint8Array[],
-  { consistency, timeoutMs = host.scope.timeoutMs, signal }: CurrentReadOptions,
+  { consistency: level, timeoutMs = host.scope.timeoutMs, signal }: CurrentReadOptions,
 ): Promise<(GetResult | undefined)[]> => {
   const { clock } = host.scope;
   const deadlineMs = clock.now() + checkTimeout(timeoutMs);
-  if (keys.length <= LIMITS.txnOperationsMax) {
-    try {
-      const fields = { ...EMPTY_TXN, reads: keys, consistency: toTxnConsistency(consistency) };
-      return entriesOf(readsOf(await host.send(fields, { timeoutMs, signal }), keys));
-    } catch (error) {
-      // The keys are valid, so their values are too large for one response.
-      if ((error as NoriError).code !== 'INVALID_ARGUMENT') throw error;
-    }
-  }
+  const consistency = toTxnConsistency(level);
   const timeLeft = (): number => {
     const leftMs = Math.ceil(deadlineMs - clock.now());
     if (leftMs > 0) return Math.min(leftMs, timeoutMs);
     throw new NoriError('DEADLINE_EXCEEDED', `getMany did not read its ${keys.length} keys within ${timeoutMs} ms`);
   };
-  const restarts = new Restarts();
-  for (;;) {
-    const view = await SnapshotView.open(host, { consistency, timeoutMs: timeLeft(), signal });
+  for (const restarts = new Restarts(); ;) {
+    let view: Uint8Array | undefined;
     try {
-      return await view.read(keys, () => ({ timeoutMs: restarts.timeoutMs(timeLeft()), signal }));
+      const found = await readInParts(keys, async (reads, isLast) => {
+        const fields = { ...EMPTY_TXN, reads, view, consistency, getMany: isLast ? 'last' : 'keep' } as const;
+        const response = await host.send(fields, {
+          timeoutMs: view ? restarts.timeoutMs(timeLeft()) : timeLeft(),
+          signal,
+        });
+        if (response.ok) view ??= response.view;
+        return response;
+      });
+      return entriesOf(found);
     } catch (error) {
-      if (clock.now() >= deadlineMs || !restarts.allows(error as NoriError, true)) throw error;
-    } finally {
-      void view.close();
+      if (view !== undefined) void new SnapshotView(host, view, new Uint8Array(0)).close();
+      if (clock.now() >= deadlineMs || !restarts.allows(error as NoriError, view !== undefined)) throw error;
     }
   }
 };

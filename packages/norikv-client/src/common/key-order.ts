@@ -1,5 +1,5 @@
 // Compares keys and ranges bytewise, as the nodes do.
-import type { KeyRangeFields, ScanRequestFields } from 'norikv-protocol';
+import type { ScanRequestFields } from 'norikv-protocol';
 
 /** One character per byte. These strings compare like the keys, and can index a map. */
 export const binaryText = (key: Uint8Array): string => Reflect.apply(String.fromCharCode, undefined, key);
@@ -11,11 +11,4 @@ export const rangeTest = (range: ScanRequestFields): ((key: string) => boolean) 
     key.startsWith(prefix!) &&
     (start === undefined || (range.startExclusive ? key > start : key >= start)) &&
     (end === undefined || (range.endInclusive ? key <= end : key < end));
-};
-
-/** The same for the range that a page has examined. */
-export const coverTest = (covered: KeyRangeFields): ((key: string) => boolean) => {
-  const start = binaryText(covered.start);
-  const end = binaryText(covered.end);
-  return (key) => key >= start && (end === '' || key < end);
 };

@@ -2,15 +2,19 @@ import { LIMITS } from 'norikv-protocol';
 import { checkCall, type RangeShapes } from './call-options.js';
 import { checkInteger, checkSignal, checkTimeout } from './checks.js';
 import type { Clock } from './client-scope.js';
-import { decodeCursor, encodeCursor, rangeFrom } from './page-cursor.js';
+import { invalidArgument } from './errors.js';
 import { checkBounds, checkPrefix } from './range-checks.js';
 import type { RowBuilders } from './rows.js';
-import { iterateScan } from './scan-iterator.js';
-import { countKeys, type ScanRange, type ScanSource, scanRange } from './scan-pages.js';
-import type { AnyFormat, Bytes, CountOptions, Format, KeyScanOptions, Page, Paged, ScanKey } from './types.js';
+import { iterateScan, toResult } from './scan-iterator.js';
+import { readToEnd, type ScanRange, type ScanSource, scanRange } from './scan-pages.js';
+import type { AnyFormat, Bytes, CountOptions, KeyScanOptions, Page, Paged, ScanKey } from './types.js';
 import { decodeKeyed, toFormat } from './values.js';
 
-const PAGE_LIMIT_DEFAULT = 100;
+/** A cursor may come from anyone. The node decodes it. */
+const toCursor = (cursor: unknown): Uint8Array => {
+  if (typeof cursor === 'string' && cursor.length <= LIMITS.cursorBytesMax) return new TextEncoder().encode(cursor);
+  throw invalidArgument('The cursor is not from a page with this prefix and direction. Omit it for the first page');
+};
 
 export type AnyScanOptions = AnyFormat<KeyScanOptions>;
 export type AnyScan = AsyncGenerator<ScanKey<Bytes>, void, undefined>;
@@ -34,30 +38,31 @@ export class RangeReader {
     const range = this.#range('scan', options, extra);
     const { limit = Number.POSITIVE_INFINITY } = options;
     const total = limit === Number.POSITIVE_INFINITY ? limit : checkInteger('limit', limit, 0, LIMITS.integerMax);
-    return this.#iterate(range, options, total, toFormat(options.as));
+    const page = range.keysOnly ? LIMITS.scanLimitMax : LIMITS.scanLimitDefault;
+    const limits = { clock: this.#clock, total, page, signal: options.signal, format: toFormat(options.as) };
+    return iterateScan(this.#open(range, options), range, limits);
   }
 
   async page(options: Paged<AnyScanOptions>, extra: unknown): Promise<Page<ScanKey<Bytes>>> {
-    const listing = this.#range('page', options, extra);
-    const position = decodeCursor(listing, options.cursor);
-    const limit = checkInteger('limit', options.limit ?? PAGE_LIMIT_DEFAULT, 1, LIMITS.scanLimitMax);
+    const range = { ...this.#range('page', options, extra), cursor: toCursor(options.cursor ?? '') };
+    const limit = checkInteger('limit', options.limit ?? LIMITS.pageLimitDefault, 1, LIMITS.scanLimitMax);
     const format = toFormat(options.as);
     const { timeoutMs, signal, snapshot = false } = options;
-    const found: ScanKey[] = [];
-    // One more entry shows whether this page is the last.
-    const entries = this.#iterate(rangeFrom(listing, position), { timeoutMs, signal, snapshot }, limit + 1, undefined);
-    for await (const entry of entries) found.push(entry as ScanKey);
-    const { isBackward } = position;
-    const onward = found.length > limit ? encodeCursor(listing, { isBackward, key: found[limit - 1]!.key }) : undefined;
-    const back = position.key && encodeCursor(listing, { isBackward: !isBackward, key: found[0]?.key });
-    const kept = found.slice(0, limit).map((entry) => decodeKeyed(entry, format));
-    if (isBackward) return { entries: kept.reverse(), cursor: back, previous: onward };
-    return { entries: kept, cursor: onward, previous: back };
+    const entries: ScanKey<Bytes>[] = [];
+    const source = this.#open(range, { timeoutMs, snapshot });
+    const { cursor, previous, backward } = await readToEnd(source, limit, signal, (page) => {
+      for (const entry of page.entries) entries.push(decodeKeyed(toResult(entry, range.keysOnly), format));
+    });
+    return { entries: backward ? entries.reverse() : entries, cursor, previous };
   }
 
   async count(options: CountOptions, extra: unknown): Promise<number> {
     const range = { ...this.#range('count', options, extra), countOnly: true };
-    return countKeys(this.#open(range, options), options.signal);
+    let total = 0;
+    await readToEnd(this.#open(range, options), 0, options.signal, ({ count = 0, isRestart }) => {
+      total = (isRestart ? 0 : total) + count;
+    });
+    return total;
   }
 
   #range(method: keyof RangeShapes, options: AnyScanOptions, extra: unknown): ScanRange {
@@ -68,16 +73,5 @@ export class RangeReader {
     checkPrefix(prefix);
     checkBounds(range);
     return range;
-  }
-
-  #iterate(range: ScanRange, options: CountOptions, total: number, format: Format | undefined): AnyScan {
-    const page = range.keysOnly ? LIMITS.scanLimitMax : LIMITS.scanLimitDefault;
-    return iterateScan(this.#open(range, options), range, {
-      clock: this.#clock,
-      total,
-      page,
-      signal: options.signal,
-      format,
-    });
   }
 }

@@ -1,6 +1,6 @@
 // Converts keys, values and conditions to rows: encodes strings, copies bytes and checks sizes. Invalid arguments fail
 // here, with an error that names the field, the limit and the value.
-import { LIMITS, OPERATION_KIND } from 'norikv-protocol';
+import { LIMITS, OPERATION_KIND, PUT_KIND } from 'norikv-protocol';
 import type { OperationRow } from '../operation.js';
 import { toExpiresAt, toKeepTtl, toTtl, toVersion } from './checks.js';
 import { invalidArgument, NoriError } from './errors.js';
@@ -24,12 +24,6 @@ export interface PutConditions {
   readonly keepTtl?: boolean | undefined;
   readonly ifAbsent?: boolean | undefined;
   readonly ifVersion?: VersionLike | undefined;
-}
-
-/** A put or delete. One with `keepTtl` or `expiresAtMs` must be sent as a transaction. */
-export interface WriteRow extends OperationRow {
-  readonly keepTtl?: true;
-  readonly expiresAtMs?: number;
 }
 
 /** Also accepts arrays from another realm, as in jest. */
@@ -108,7 +102,7 @@ export const rowBuilders = (memory: Memory) => {
     ifVersion: undefined,
   });
 
-  const putRow = (key: Bytes, value: Bytes, conditions: PutConditions): WriteRow => {
+  const putRow = (key: Bytes, value: Bytes, conditions: PutConditions): OperationRow => {
     const { ttlMs, keepTtl, ifAbsent, ifVersion } = conditions;
     if (ifAbsent !== undefined && typeof ifAbsent !== 'boolean')
       throw invalidArgument('ifAbsent must be true or false');
@@ -123,8 +117,8 @@ export const rowBuilders = (memory: Memory) => {
       ifVersion: toVersion(ifVersion),
     };
     const expiresAtMs = toExpiresAt(conditions);
-    if (toKeepTtl(keepTtl, ttlMs)) return { ...row, keepTtl: true };
-    return expiresAtMs === undefined ? row : { ...row, expiresAtMs };
+    if (toKeepTtl(keepTtl, ttlMs)) return { ...row, kind: PUT_KIND.keepTtl };
+    return expiresAtMs === undefined ? row : { ...row, kind: PUT_KIND.expiresAt, ttlMs: expiresAtMs };
   };
 
   const deleteRow = (key: Bytes, ifVersion: VersionLike | undefined): OperationRow => ({

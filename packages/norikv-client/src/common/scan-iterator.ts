@@ -8,7 +8,7 @@ import type { Bytes, Format, ScanEntry, ScanKey } from './types.js';
 import { decodeKeyed } from './values.js';
 
 /** Drops an expiry of 0, and the empty value and version of a keys-only scan. */
-const toResult = (entry: ScanEntry, keysOnly: boolean): ScanEntry | ScanKey => {
+export const toResult = (entry: ScanEntry, keysOnly: boolean): ScanEntry | ScanKey => {
   const { key, value, version, expiresAtMs } = entry;
   if (keysOnly) return expiresAtMs ? { key, expiresAtMs } : { key };
   return expiresAtMs === 0 ? { key, value, version } : entry;
@@ -75,8 +75,7 @@ async function* run(
     let next = left > 0 ? (): Promise<ScanPage> => fetchPage(source, FIRST_PAGE, left, limits) : undefined;
     while (next !== undefined) {
       const page: ScanPage = await next();
-      // A transaction adds its own puts to a page.
-      const entries = page.entries.length > left ? page.entries.slice(0, left) : page.entries;
+      const { entries } = page;
       left -= entries.length;
       const hasMore = page.nextToken.length > 0 && left > 0;
       next = hasMore ? (): Promise<ScanPage> => fetchPage(source, page.nextToken, left, limits) : undefined;

@@ -1,5 +1,5 @@
 // Converts scan options to a request, and counts the keys of its pages. Each client supplies its own way to fetch one.
-import { type KeyRangeFields, LIMITS, type ScanRequestFields } from 'norikv-protocol';
+import { LIMITS, type ScanRequestFields, type ScanResponsePage } from 'norikv-protocol';
 import { checkFlag, toConsistency, toMaxStaleness } from './checks.js';
 import { invalidArgument } from './errors.js';
 import { binaryText } from './key-order.js';
@@ -14,19 +14,12 @@ type ToBytes = (name: string, bytes: Bytes) => Uint8Array;
 export type ScanRange = ScanRequestFields;
 
 /** One decoded page. */
-export interface ScanPage {
+export interface ScanPage extends ScanResponsePage {
   /**
    * Each key and value has its own buffer: a view would retain the page for as long as the caller keeps one entry.
    * `expiresAtMs` is as in the protocol: 0 means never, and absent means not reported.
    */
   readonly entries: readonly ScanEntry[];
-  /** Empty on the last page. */
-  readonly nextToken: Uint8Array;
-  readonly count?: number;
-  /** In a view: the range that the page has examined. */
-  readonly covered?: KeyRangeFields;
-  /** With `openSnapshot`: the view for the following pages, if there are any. */
-  readonly view?: Uint8Array;
   /** The scan has started again, so the counts of earlier pages are void. Those pages had no entries. */
   readonly isRestart?: boolean;
 }
@@ -75,23 +68,24 @@ export const scanRange = (options: AnyFormat<KeyScanOptions>, toBytes: ToBytes):
     withExpiry: checkFlag('withExpiry', options.withExpiry),
     keysOnly: checkFlag('keysOnly', options.keysOnly),
     countOnly: false,
-    forDelete: false,
   };
 };
 
-/** Adds up the pages of a `countOnly` scan. A transaction with buffered writes returns entries instead. */
-export const countKeys = async (source: ScanSource, signal: AbortSignal | undefined): Promise<number> => {
+/** Passes each response of a count or a page to `take`, and returns the last. */
+export const readToEnd = async (
+  source: ScanSource,
+  limit: number,
+  signal: AbortSignal | undefined,
+  take: (page: ScanPage) => void,
+): Promise<ScanPage> => {
   const unsubscribe = signal && source.stopWith(signal);
   try {
-    let total = 0;
-    let token = FIRST_PAGE;
-    do {
-      const { entries, count = 0, nextToken, isRestart } = await source.page(token, 0);
-      if (isRestart) total = 0;
-      total += count + entries.length;
-      token = nextToken;
-    } while (token.length > 0);
-    return total;
+    for (let token = FIRST_PAGE; ;) {
+      const page = await source.page(token, limit);
+      take(page);
+      token = page.nextToken;
+      if (token.length === 0) return page;
+    }
   } finally {
     unsubscribe?.();
     source.stop(undefined);

@@ -91,15 +91,15 @@ export class SnapshotView {
     throw this.#error ?? invalidArgument('The snapshot is closed. Await its reads before you close it');
   }
 
-  /** @param limits returns the timeout and the signal for a request */
-  async read(keys: readonly Uint8Array[], limits: () => OperationOptions): Promise<(GetResult | undefined)[]> {
+  async read(keys: readonly Uint8Array[], options: OperationOptions): Promise<(GetResult | undefined)[]> {
     const view = this.bytes();
     if (!keys.every((key) => hasPrefix(key, this.#prefix))) {
       throw invalidArgument(
         "A key is outside the snapshot's prefix. To read it, open a snapshot with a shorter prefix, or none",
       );
     }
-    return entriesOf(await readInParts(keys, (reads) => this.#host.send({ ...EMPTY_TXN, reads, view }, limits())));
+    const fields = { ...EMPTY_TXN, view, getMany: 'keep' } as const;
+    return entriesOf(await readInParts(keys, (reads) => this.#host.send({ ...fields, reads }, options)));
   }
 
   /** Keeps the snapshot from ending as idle. A failure is ignored, because the next read reports a lost snapshot. */
@@ -220,7 +220,7 @@ export class SnapshotReader extends ViewReader {
   }
 
   protected read(keys: readonly Uint8Array[], options: OperationOptions): Promise<Found[]> {
-    return this.#view.read(keys, () => options);
+    return this.#view.read(keys, options);
   }
 
   protected source(range: ScanRange, { timeoutMs }: OperationOptions): ScanSource {

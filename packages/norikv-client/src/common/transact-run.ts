@@ -1,5 +1,4 @@
 import {
-  KEEP_TTL_OF_ABSENT_KEY,
   type KeyRangeFields,
   LIMITS,
   type TxnCheckFields,
@@ -10,9 +9,9 @@ import {
 import { invalidArgument, NoriError } from './errors.js';
 import type { IncrementResult } from './increment-result.js';
 import { binaryText } from './key-order.js';
-import type { ScanRange, ScanSource } from './scan-pages.js';
+import type { ScanPage, ScanRange, ScanSource } from './scan-pages.js';
 import { incremented, TransactBuffer } from './transact-buffer.js';
-import { type CoveredPage, overlaidPages } from './transact-overlay.js';
+import { overlaidPages } from './transact-overlay.js';
 import { outOfRange } from './transactions.js';
 import type { OperationOptions, Version } from './types.js';
 import { invalidKey, keyDetail } from './values.js';
@@ -31,6 +30,8 @@ interface Batch {
 /** What a run tells the node that opens its view, so that the node can queue it behind conflicting transactions. */
 export type QueueHints = Pick<TxnFields, 'run' | 'contended'>;
 
+const KEEP_TTL_OF_ABSENT_KEY =
+  'The key does not exist, so it has no TTL to keep, and nothing was written. To create the key, give it a TTL';
 const ALL_KEYS = new Uint8Array(0);
 
 /** The bytes that name a range's contention queue on the nodes. */
@@ -150,7 +151,7 @@ export class TransactRun {
     return overlaidPages(range, this.buffer.writes, this.#host.scope.clock.wallNow(), (...args) => this.#page(...args));
   }
 
-  async #page(range: ScanRange, token: Uint8Array, limit: number): Promise<CoveredPage> {
+  async #page(range: ScanRange, token: Uint8Array, limit: number): Promise<ScanPage> {
     try {
       // Gets of the same tick open the view without a request of its own.
       await this.#batch?.found.catch(ignore);
@@ -160,7 +161,7 @@ export class TransactRun {
       const page = await source.page(token, limit);
       if (page.covered === undefined) throw new NoriError('INTERNAL', 'A node did not report the range of a page');
       this.#ranges.push({ covered: page.covered, range });
-      return page as CoveredPage;
+      return page;
     } catch (error) {
       throw this.#fail(error as NoriError, hintOf(range), 'range');
     }
@@ -262,9 +263,10 @@ export class TransactRun {
   async #send(reads: readonly Uint8Array[], scanPrefix?: Uint8Array): Promise<TxnResultFields> {
     if (this.failure !== undefined) throw this.failure;
     const view = this.#view;
+    const get: TxnFields = { ...EMPTY_TXN, reads, getMany: reads.length > 1 ? 'keep' : undefined };
     const fields: TxnFields = view
-      ? { ...EMPTY_TXN, reads, view }
-      : { ...EMPTY_TXN, reads, openView: 'transaction', scanPrefix, ...this.#queueHints };
+      ? { ...get, view }
+      : { ...get, openView: 'transaction', scanPrefix, ...this.#queueHints };
     const response = await this.#host.send(fields, this.#limits());
     this.#view ??= openedView(response);
     return response;

@@ -28,26 +28,21 @@ export const keyDetail = (key: Bytes): { key: Bytes } => ({
 export const invalidKey = (message: string, key: Bytes | undefined): NoriError =>
   new NoriError('INVALID_ARGUMENT', message, key === undefined ? {} : keyDetail(key));
 
-/** The errors of a write, whose position a node omits if it is the only one. */
-const CONDITION_CODES = ['VERSION_MISMATCH', 'ALREADY_EXISTS', 'OUT_OF_RANGE', 'NOT_A_NUMBER'];
-
 /**
- * The {@link keyDetail} of a failed request. A node names no key, but gives the position of the write that has failed,
- * if there are several. Without one, an error about several keys has none.
+ * The {@link keyDetail} of a failed request. A node names no key, but gives the position of the write that has failed.
+ * Without one, an error about several keys has none.
  *
  * @param keys those of the request, starting with its writes
  */
-export const failedKey = (code: string, message: string, keys: readonly Bytes[]): { key?: Bytes } => {
-  const failed = keys[Number(/\((?:write|operation) (\d+)/.exec(message)?.[1])];
-  if (failed !== undefined) return keyDetail(failed);
-  const hasOneKey = CONDITION_CODES.includes(code) || keys.every((key) => `${key}` === `${keys[0]}`);
-  return keys.length > 0 && hasOneKey ? keyDetail(keys[0]!) : {};
+export const failedKey = (keys: readonly Bytes[], writeIndex: number | undefined): { key?: Bytes } => {
+  const failed = keys[writeIndex ?? (keys.every((key) => `${key}` === `${keys[0]}`) ? 0 : -1)];
+  return failed === undefined ? {} : keyDetail(failed);
 };
 
 /** Returns a copy of a request's error with its {@link failedKey}. */
 export const withKey = (error: NoriError, keys: readonly Bytes[]): NoriError => {
   const { code, message, cause } = error;
-  const details = { ...detailsOf(error), ...failedKey(code, message, keys) };
+  const details = { ...detailsOf(error), ...failedKey(keys, error.details.writeIndex) };
   return new NoriError(code, message, details, cause === undefined ? {} : { cause });
 };
 

@@ -40,30 +40,22 @@ export const openedView = (response: TxnResultFields): Uint8Array => {
   throw new NoriError('INTERNAL', 'The node has opened no view');
 };
 
-/** The results of a request that has read these keys. */
-export const readsOf = (response: TxnResultFields, keys: readonly Uint8Array[]): readonly Read[] => {
-  if (response.ok && response.reads.length === keys.length) return response.reads;
-  throw new NoriError('INTERNAL', 'A node did not return one result per key');
-};
-
 export const entriesOf = (reads: readonly Read[]): (GetResult | undefined)[] =>
   reads.map((read) => read && toEntry(read.value as ResultBytes, read.version, read.expiresAtMs));
 
-/** Reads any number of keys. It halves its requests while a node refuses them, because values may be too large. */
+/** Reads any number of keys. A node returns the results that fit, and later requests ask for no more than that. */
 export const readInParts = async (
   keys: readonly Uint8Array[],
-  send: (keys: readonly Uint8Array[]) => Promise<TxnResultFields>,
-): Promise<(TxnReadFields | undefined)[]> => {
-  const found: (TxnReadFields | undefined)[] = [];
-  let size: number = LIMITS.txnOperationsMax;
-  while (found.length < keys.length) {
+  send: (keys: readonly Uint8Array[], isLast: boolean) => Promise<TxnResultFields>,
+): Promise<Read[]> => {
+  const found: Read[] = [];
+  for (let size: number = LIMITS.txnOperationsMax; found.length < keys.length;) {
     const part = keys.slice(found.length, found.length + size);
-    try {
-      found.push(...readsOf(await send(part), part));
-    } catch (error) {
-      if ((error as NoriError).code !== 'INVALID_ARGUMENT' || part.length === 1) throw error;
-      size = part.length >> 1;
-    }
+    const response = await send(part, found.length + size >= keys.length);
+    size = response.ok ? response.reads.length : 0;
+    if (!response.ok || size === 0 || size > part.length)
+      throw new NoriError('INTERNAL', 'A node did not return the results of the first keys');
+    found.push(...response.reads);
   }
   return found;
 };

@@ -272,7 +272,7 @@ export class ClusterMap {
 
   #verify(message: ViewMessage, address: string): void {
     const mismatch = (what: string) => new NoriError('CLUSTER_MISMATCH', `The node at ${address} ${what}`);
-    const problem = oldNodeProblem(message);
+    const problem = oldNodeProblem(message.protocolRevision);
     if (problem !== undefined) throw mismatch(problem);
     if (message.keyHash !== KEY_HASH_NAME) {
       throw mismatch(

@@ -1,14 +1,15 @@
 import {
-  type AtomicKind,
   decodeTxnResponse,
   type ErrorDetail,
   errorCodeName,
   OPERATION_KIND,
   ProtocolError,
+  PUT_KIND,
   RESULT_STATUS,
   type ResultColumns,
   ResultFrameDecoder,
   ResultReader,
+  type RowKind,
   ScanResponseDecoder,
   validateResultFrame,
 } from 'norikv-protocol';
@@ -34,6 +35,7 @@ const readFailure = (error: ErrorDetail): AttemptFailure => ({
   message: error.message,
   current:
     error.current === undefined ? undefined : { term: Number(error.current.term), index: Number(error.current.index) },
+  writeIndex: error.writeIndex,
   leaderAddress: error.leaderAddress,
   leaderTerm: Number(error.leaderTerm),
   retryAfterMs: error.retryAfterMs,
@@ -99,7 +101,7 @@ export class FrameReader {
       return;
     }
     const row = this.#rows.id - operation.id;
-    const result = this.#writeResultOf(operation.rows[row]!.kind as AtomicKind);
+    const result = this.#writeResultOf(operation.rows[row]!.kind);
     if (operation.takeRow(row, result)) this.#listener.succeeded(operation, operation.results, nowMs);
   }
 
@@ -114,6 +116,8 @@ export class FrameReader {
         // Copy into its own buffer: the caller may transfer it, which would detach the other results too.
         return isAbsent ? undefined : toEntry(new Uint8Array(value), this.#version(), this.#rows.expiresAtMs);
       case OPERATION_KIND.put:
+      case PUT_KIND.keepTtl:
+      case PUT_KIND.expiresAt:
       case OPERATION_KIND.delete:
         return this.#writeResultOf(kind);
       case OPERATION_KIND.txn:
@@ -126,15 +130,9 @@ export class FrameReader {
     }
   }
 
-  #writeResultOf(kind: AtomicKind): BatchResult {
-    switch (kind) {
-      case OPERATION_KIND.put:
-        return { version: this.#version() };
-      case OPERATION_KIND.delete:
-        return { deleted: this.#rows.status === RESULT_STATUS.done, version: this.#version() };
-      default:
-        throw unreadableResult(kind satisfies never);
-    }
+  #writeResultOf(kind: RowKind): BatchResult {
+    if (kind !== OPERATION_KIND.delete) return { version: this.#version() };
+    return { deleted: this.#rows.status === RESULT_STATUS.done, version: this.#version() };
   }
 
   #takeValue(): Uint8Array {

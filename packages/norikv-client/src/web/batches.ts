@@ -65,17 +65,10 @@ export class Batches {
     this.#start = start;
   }
 
-  /** @param isBulk many more will follow, so this one need not be sent singly */
-  send<Result>(
-    row: BatchRow,
-    rpc: Rpc<Result>,
-    options: OperationOptions,
-    traceparent: string,
-    isBulk = false,
-  ): Promise<Result> {
+  send<Result>(row: BatchRow, rpc: Rpc<Result>, options: OperationOptions, traceparent: string): Promise<Result> {
     const bytes = row.key.length + row.value.length;
     const streak = this.#streakOf(row, options, traceparent);
-    if (bytes > ROW_BYTES_MAX || (++streak.count <= SINGLES && !isBulk)) return this.#start(rpc, options, traceparent);
+    if (bytes > ROW_BYTES_MAX || ++streak.count <= SINGLES) return this.#start(rpc, options, traceparent);
     return new Promise((resolve, reject) => {
       const member = { row, rpc, resolve, reject } as Member;
       const { open } = streak;
@@ -105,7 +98,7 @@ export class Batches {
         const { row, rpc, resolve } = members[at]!;
         if (failure) resolve(this.#start(rpc, streak, streak.traceparent, { origin: { batch, at, failure } }));
         else if (row.kind === OPERATION_KIND.get) resolve(isFound ? toEntry(value, version, expiresAtMs) : undefined);
-        else resolve(row.kind === OPERATION_KIND.put ? { version } : { deleted: isFound, version });
+        else resolve(row.kind === OPERATION_KIND.delete ? { deleted: isFound, version } : { version });
       }
     };
     const request = (identity: Identity) => batchRequest(rows(), identity);

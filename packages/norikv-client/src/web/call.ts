@@ -174,7 +174,7 @@ export class Call<Result> implements PendingCall {
       new NoriError(
         isUnknown ? 'OUTCOME_UNKNOWN' : code,
         isUnknown ? `The write may or may not have been applied. ${code}: ${message}` : message,
-        { attempts: this.#failover.attempts, ...details, ...failedKey(code, message, keys) },
+        { attempts: this.#failover.attempts, ...details, ...failedKey(keys, undefined) },
         cause === undefined ? {} : { cause },
       ),
     );
@@ -307,10 +307,14 @@ export class Call<Result> implements PendingCall {
   }
 
   #giveUp(last: Failure, note: string): void {
-    const { code, message, current, retryAfterMs, interrupt } = this.#failover.conclude(last);
+    const { code, message, current, retryAfterMs, writeIndex, interrupt } = this.#failover.conclude(last);
     if (interrupt === undefined || this.#ambiguous > 0) {
       this.#isEndpointWrong = last.isRefusal === true;
-      this.fail(code, message + note, { ...(current && { current }), ...(retryAfterMs && { retryAfterMs }) });
+      this.fail(code, message + note, {
+        ...(current && { current }),
+        ...(retryAfterMs && { retryAfterMs }),
+        writeIndex,
+      });
       return;
     }
     this.#end();
@@ -330,7 +334,7 @@ export class Call<Result> implements PendingCall {
       };
       const detector = new StallDetector(exchange, failover.stalls, failover.untried, report, this.#rpc.queuedMs);
       this.#inFlight.set(exchange, detector);
-      void this.#send(exchange, new Handshake(exchange, this.#limiter, attempt)).then((result) => {
+      void this.#send(exchange, new Handshake(exchange, this.#limiter)).then((result) => {
         const isAborted = exchange.isAborted;
         // A copy has overtaken an attempt at the same endpoint, whose watches may be on the same node as that.
         if (attempt > 1 && result instanceof Uint8Array && this.#attemptAt(endpoint) !== exchange) {

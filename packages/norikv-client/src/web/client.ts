@@ -1,5 +1,5 @@
 // The public API of the web client. Requests go to any node, which forwards their operations to the leaders.
-import { decodeTxnResponse, type TxnResultFields, writeNeedsTxn } from 'norikv-protocol';
+import { decodeTxnResponse, type TxnResultFields } from 'norikv-protocol';
 import { AbortRegistry } from '../common/abort-registry.js';
 import { activeTraceparent } from '../common/active-span.js';
 import { BaseClient } from '../common/base-client.js';
@@ -7,7 +7,6 @@ import { checkCall, DELETE, GET, NO_OPTIONS, PUT } from '../common/call-options.
 import { ChangeFeed, type StreamOpener } from '../common/change-feed.js';
 import { checkKeyCount, checkSignal, checkTimeout, toConsistency, toMaxStaleness } from '../common/checks.js';
 import { ClientScope, type Clock } from '../common/client-scope.js';
-import { deletesInFlightMax } from '../common/delete-prefix.js';
 import { invalidArgument, NoriError } from '../common/errors.js';
 import { LockSession } from '../common/lock-session.js';
 import { unpooledRows } from '../common/rows.js';
@@ -70,7 +69,6 @@ export class NoriClient extends BaseClient {
   readonly #batches = new Batches((...args) => this.#call(...args));
   readonly #locks: LockSession;
   readonly #scope: ClientScope;
-  readonly #transactions: Transactions;
 
   private constructor(context: CallContext) {
     // `private` is not enforced for JavaScript callers.
@@ -105,16 +103,10 @@ export class NoriClient extends BaseClient {
       traceparent: activeTraceparent,
       updateHost: () => this.#updateHost(),
       scanSource: (...args) => this.#pages(...args),
-      deleter: (options) => {
-        const traceparent = activeTraceparent();
-        return (key) => this.#delete(key, options, traceparent, true);
-      },
-      deletesInFlightMax: deletesInFlightMax(context.options),
     });
     this.#context = context;
     this.#locks = locks;
     this.#scope = scope;
-    this.#transactions = transactions;
   }
 
   /**
@@ -162,19 +154,18 @@ export class NoriClient extends BaseClient {
 
   async #put(key: Bytes, value: Bytes, options: PutOptions, traceparent: string): Promise<PutResult> {
     const row = putRow(key, value, options);
-    if (writeNeedsTxn(row)) return (await this.#transactions.write([row], options, traceparent))[0]!;
     const request = (identity: Identity) => putRequest(row, identity);
     const decode = (response: Uint8Array) => responses.put(response);
     const rpc = { method: 'Put', key: row.key, value: row.value, request, decode } as const;
     return this.#write(options, (limits) => this.#batches.send(row, rpc, limits, traceparent));
   }
 
-  #delete(key: Bytes, options: DeleteOptions, traceparent: string, isBulk = false): Promise<DeleteResult> {
+  #delete(key: Bytes, options: DeleteOptions, traceparent: string): Promise<DeleteResult> {
     const row = deleteRow(key, options.ifVersion);
     const request = (identity: Identity) => deleteRequest(row, identity);
     const decode = (response: Uint8Array) => responses.delete(response);
     const rpc = { method: 'Delete', key: row.key, request, decode } as const;
-    return this.#write(options, (limits) => this.#batches.send(row, rpc, limits, traceparent, isBulk));
+    return this.#write(options, (limits) => this.#batches.send(row, rpc, limits, traceparent));
   }
 
   #write<Result>(options: OperationOptions, send: (options: OperationOptions) => Promise<Result>): Promise<Result> {

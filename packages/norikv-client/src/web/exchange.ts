@@ -9,8 +9,8 @@ export interface Reply {
   readonly result: Uint8Array | Failure;
   /** The node's cluster, if the response names it. */
   readonly clusterId?: string | undefined;
-  /** The response names a protocol revision, which no node before 0.7.0 does. */
-  readonly hasRevision?: boolean;
+  /** The node's protocol revision. 0 or absent if the response names none. */
+  readonly revision?: number;
 }
 
 /** What an exchange needs from its call. */
@@ -90,7 +90,7 @@ export class Exchange {
   }
 
   /** Reads the first view of `WatchCluster`. The node ends the stream after `timeoutMs`. */
-  firstView(endpoint: Endpoint, timeoutMs: number): Promise<Reply> {
+  #firstView(endpoint: Endpoint, timeoutMs: number): Promise<Reply> {
     const headers = { 'content-type': 'application/connect+proto', 'connect-timeout-ms': String(timeoutMs) };
     const body = frameMessage(NO_BYTES) as Uint8Array<ArrayBuffer>;
     return this.#post(endpoint, 'norikv.v1.Meta/WatchCluster', headers, body, readFirstMessage);
@@ -136,7 +136,7 @@ export class Exchange {
       const other = this.#sibling();
       const timer = setTimeout(() => other.abort(), CHECK_MS);
       // Node.js returns a connection to its pool only in the next iteration of the event loop.
-      setTimeout(() => other.firstView(endpoint, UNUSABLE_MS).then(() => clearTimeout(timer)));
+      setTimeout(() => other.#firstView(endpoint, UNUSABLE_MS).then(() => clearTimeout(timer)));
     }
   }
 
@@ -203,7 +203,7 @@ export class Exchange {
       const result = await (read ?? readResponse)(url, response, onProgress);
       if (!(result instanceof Uint8Array) && result.isUnreachable) endpoint.forget();
       const clusterId = response.headers.get(CLUSTER_ID_HEADER) ?? undefined;
-      return { result, clusterId, hasRevision: response.headers.has(REVISION_HEADER) };
+      return { result, clusterId, revision: Number(response.headers.get(REVISION_HEADER)) };
     } catch (error) {
       const result = noResponse(url, error, endpoint.isReached);
       // Neither an abort nor a health check that a proxy blocks means that the endpoint is unreachable.

@@ -3,14 +3,12 @@ import { toConsistency } from '../common/checks.js';
 import { oldNodeProblem } from '../common/node-version.js';
 import type { Endpoint } from './endpoints.js';
 import type { Exchange, Reply } from './exchange.js';
-import { getRequest, responses } from './messages.js';
+import { getRequest } from './messages.js';
 import type { RequestLimiter } from './request-limiter.js';
 import type { Failure } from './response.js';
 
 /** How long the first operation waits for the other endpoints after its own has responded. */
 const SURVEY_WAIT_MS = 250;
-/** Ends `WatchCluster`, because a buffering proxy may hold back the view until then. It grows with each attempt. */
-const WATCH_MS = 100;
 
 /**
  * A read that tests whether an endpoint is reachable. Its key extends the operation's key, so the same grant covers it,
@@ -34,20 +32,16 @@ const mismatch = ({ url }: Endpoint, what: string): Failure => ({
  * - A write first needs one response from the endpoint, and sends a probe if there has been none. A failed `fetch` does
  *   not reveal whether it was sent, so a blocked origin would otherwise look like an unknown outcome.
  * - So do transactions and watches.
- * - If a response names no revision, the node may be older than 0.7.0. `WatchCluster` shows that once per endpoint,
- *   before a write is sent or a result is used.
+ * - Every response also names the node's protocol revision, so no write is sent to a node that is too old.
  * - A client without an ID probes all endpoints first, so that a mixed list fails instead of splitting the data.
  */
 export class Handshake {
   readonly #exchange: Exchange;
   readonly #limiter: RequestLimiter;
-  readonly #attempt: number;
 
-  /** @param attempt the attempt's number in its call, from 1 */
-  constructor(exchange: Exchange, limiter: RequestLimiter, attempt: number) {
+  constructor(exchange: Exchange, limiter: RequestLimiter) {
     this.#exchange = exchange;
     this.#limiter = limiter;
-    this.#attempt = attempt;
   }
 
   /** Returns the failure if the operation on `key` must not be sent to the endpoint. */
@@ -71,9 +65,9 @@ export class Handshake {
   }
 
   /** Returns the result of the operation, or the failure if it does not come from the client's cluster. */
-  async verify(reply: Reply): Promise<Uint8Array | Failure> {
+  verify(reply: Reply): Uint8Array | Failure {
     const { endpoint, context } = this.#exchange;
-    const id = await this.#clusterOf(endpoint, reply);
+    const id = this.#clusterOf(endpoint, reply);
     return typeof id === 'string' ? (context.cluster.admit(endpoint, id) ?? reply.result) : id;
   }
 
@@ -81,34 +75,15 @@ export class Handshake {
     return this.#clusterOf(endpoint, await this.#exchange.kv(endpoint, 'Get', probeFor(key)));
   }
 
-  async #clusterOf(endpoint: Endpoint, { result, clusterId, hasRevision }: Reply): Promise<string | Failure> {
-    if (clusterId === undefined) {
-      if (!(result instanceof Uint8Array)) return result;
-      return mismatch(
-        endpoint,
-        'hides its cluster ID. Let any proxy pass norikv-cluster-id. Upgrade the nodes first if they are older than 0.7.0',
-      );
+  #clusterOf(endpoint: Endpoint, { result, clusterId, revision }: Reply): string | Failure {
+    if (clusterId === undefined && !(result instanceof Uint8Array)) return result;
+    if (clusterId === undefined || !revision) {
+      const advice = 'Let any proxy pass norikv-cluster-id and norikv-revision, and upgrade old nodes first';
+      return mismatch(endpoint, `hides its cluster ID or its protocol revision. ${advice}`);
     }
-    const isAccepted = (): boolean => hasRevision === true || endpoint.clusterId !== undefined;
-    const refusal = isAccepted()
-      ? undefined
-      : await this.#limiter.unless(isAccepted, `watch ${endpoint.url}`, () => this.#checkRelease(endpoint, clusterId));
-    if (refusal === undefined) endpoint.clusterId = clusterId;
-    return refusal ?? clusterId;
-  }
-
-  async #checkRelease(endpoint: Endpoint, clusterId: string): Promise<Failure | undefined> {
-    const { result } = await this.#exchange.firstView(endpoint, WATCH_MS * this.#attempt);
-    if (!(result instanceof Uint8Array)) {
-      return result.isRefusal ? mismatch(endpoint, 'hides its version. Let the proxy pass Meta/WatchCluster') : result;
-    }
-    const releases = responses.releases(result);
-    if (releases === undefined) return { code: 'UNAVAILABLE', message: `${endpoint.url} has not reported its cluster` };
-    const problem = oldNodeProblem(releases);
-    if (problem !== undefined) return mismatch(endpoint, problem);
-    // The calls that wait for this one test it.
-    endpoint.clusterId = clusterId;
-    return undefined;
+    const problem = oldNodeProblem(revision);
+    endpoint.clusterId = problem === undefined ? clusterId : undefined;
+    return problem === undefined ? clusterId : mismatch(endpoint, problem);
   }
 
   async #awaitBriefly(survey: Promise<unknown>): Promise<void> {

@@ -6,9 +6,9 @@ import {
   errorCodeName,
   FieldReader,
   OPERATION_KIND,
+  PUT_KIND,
   ScanResponseDecoder,
 } from 'norikv-protocol';
-import type { Releases } from '../common/node-version.js';
 import type { ScanPage, ScanRange } from '../common/scan-pages.js';
 import type { DeleteResult, GetResult, Version } from '../common/types.js';
 import { toEntry } from '../common/values.js';
@@ -70,10 +70,12 @@ export const putRequest = (row: OperationRow, writer: Identity) =>
   join([
     ...bytes(1, row.key),
     ...bytes(2, row.value),
-    ...scalar(3, row.ttlMs),
+    ...scalar(3, row.kind === OPERATION_KIND.put && row.ttlMs),
     ...scalar(4, row.ifAbsent),
     ...bytes(5, version(row.ifVersion)),
     ...bytes(6, identity(writer)),
+    ...scalar(7, row.kind === PUT_KIND.keepTtl),
+    ...scalar(8, row.kind === PUT_KIND.expiresAt && row.ttlMs),
   ]);
 
 /** A `DeleteRequest`. */
@@ -107,7 +109,9 @@ export const batchRequest = (rows: readonly BatchRow[], writer: Identity | undef
       column(({ kind }) => kind),
     ),
     ...rows.flatMap(({ key }) => bytes(3, key)),
-    ...rows.flatMap(({ kind, value }) => bytes(4, kind === OPERATION_KIND.put ? value : undefined)),
+    ...rows.flatMap(({ kind, value }) =>
+      bytes(4, kind === OPERATION_KIND.get || kind === OPERATION_KIND.delete ? undefined : value),
+    ),
     ...varints(
       5,
       column(({ consistency }) => consistency),
@@ -184,6 +188,7 @@ export interface ErrorFields {
   readonly message: string;
   readonly current: Version | undefined;
   readonly retryAfterMs: number;
+  readonly writeIndex: number | undefined;
 }
 
 /** The result of the row at position `at` of a batch. */
@@ -302,34 +307,9 @@ class ResponseReader extends FieldReader {
     return this.#scanDecoder.decode(message) as ScanPage;
   }
 
-  /** Decodes a `WatchClusterResponse`. Returns undefined if it is malformed, or has no view with a node. */
-  releases(message: Uint8Array): Releases | undefined {
-    try {
-      const view = this.#fields(message, 1)[0]!;
-      const text = (node: Uint8Array, field: number): string => new TextDecoder().decode(this.#fields(node, field)[0]);
-      const nodes = this.#fields(view, 6).map((node) => ({
-        nodeId: text(node, 1),
-        state: this.#number(node, 2),
-        version: text(node, 3),
-      }));
-      return nodes.length > 0 ? { protocolRevision: this.#number(view, 12), nodes } : undefined;
-    } catch {
-      return undefined;
-    }
-  }
-
   #fields(message: Uint8Array, wanted: number): Uint8Array[] {
     const found: Uint8Array[] = [];
     this.#each(message, (field, wire) => field === wanted && found.push(this.bytes(wire)) > 0);
-    return found;
-  }
-
-  #number(message: Uint8Array, wanted: number): number {
-    let found = 0;
-    this.#each(message, (field, wire) => {
-      if (field === wanted) found = this.integer(wire);
-      return field === wanted;
-    });
     return found;
   }
 
@@ -337,12 +317,14 @@ class ResponseReader extends FieldReader {
     let code = 0;
     let text = NO_BYTES as Uint8Array;
     let retryAfterMs = 0;
+    let writeIndex: number | undefined;
     let current: Uint8Array | undefined;
     this.#each(message, (field, wire) => {
       if (field === 1) code = this.integer(wire);
       else if (field === 2) text = this.bytes(wire);
       else if (field === 3) current = this.bytes(wire);
       else if (field === 6) retryAfterMs = this.integer(wire);
+      else if (field === 8) writeIndex = this.integer(wire);
       else return false;
       return true;
     });
@@ -351,6 +333,7 @@ class ResponseReader extends FieldReader {
       message: new TextDecoder().decode(text),
       current: current && this.#version(current),
       retryAfterMs,
+      writeIndex,
     };
   }
 }

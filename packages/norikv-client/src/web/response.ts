@@ -14,6 +14,7 @@ export interface Failure {
   readonly message: string;
   readonly current?: Version | undefined;
   readonly retryAfterMs?: number;
+  readonly writeIndex?: number | undefined;
   /** The error comes from a node. Only a node knows whether the request was applied. */
   readonly isFromNode?: boolean;
   /** A permanent rejection by a proxy or another server. */

@@ -89,7 +89,7 @@ export class FetchWatchStream implements WatchStream {
     exchange.release();
     if (this.#isClosed) exchange.abort();
     const key = request.keys[0] ?? request.prefixes[0]!;
-    const refusal = await new Handshake(exchange, RequestLimiter.shared(), 1).prepare(key, true);
+    const refusal = await new Handshake(exchange, RequestLimiter.shared()).prepare(key, true);
     if (refusal !== undefined) throw toError(refusal);
 
     let body: ReadableStream<Uint8Array> | null | undefined;

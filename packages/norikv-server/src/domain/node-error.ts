@@ -18,6 +18,8 @@ export interface NodeErrorDetails {
   readonly leader?: LeaderHint | undefined;
   /** How long to wait before trying again, for `RESOURCE_EXHAUSTED` and `UNAVAILABLE`. */
   readonly retryAfterMs?: number | undefined;
+  /** The position of the write that the error concerns, in its batch or transaction. */
+  readonly writeIndex?: number | undefined;
   /** A call to another node got no response, so it may have been executed. */
   readonly isLost?: boolean;
   readonly cause?: unknown;
@@ -32,6 +34,7 @@ export class NodeError extends Error {
   readonly current: Version | undefined;
   readonly leader: LeaderHint | undefined;
   readonly retryAfterMs: number | undefined;
+  readonly writeIndex: number | undefined;
   readonly isLost: boolean;
 
   constructor(
@@ -47,7 +50,13 @@ export class NodeError extends Error {
     this.current = details.current;
     this.leader = details.leader;
     this.retryAfterMs = details.retryAfterMs;
+    this.writeIndex = details.writeIndex;
     this.isLost = details.isLost ?? false;
+  }
+
+  /** The same error, for the write at this position. */
+  atWrite(writeIndex: number): NodeError {
+    return new NodeError(this.code, this.message, { ...this, writeIndex });
   }
 }
 

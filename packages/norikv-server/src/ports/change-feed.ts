@@ -26,7 +26,7 @@ export interface ChangeBatch {
   readonly synced: boolean;
   readonly reset: boolean;
   readonly unreachableGroups: number;
-  /** Confirms the query's `expiries`, which SDKs of 0.7.0 require. */
+  /** Confirms the query's `expiries`, without which the Java SDK of 0.8.0 would skip them. */
   readonly expiries?: boolean;
   /** This node cannot reach a majority of the nodes. */
   readonly noQuorum?: boolean;

@@ -68,7 +68,7 @@ export interface TxnRequest<Body extends Txn = Txn>
   /** Set by forwarding, which acts on `NOT_LEADER` for any of the transaction's groups. */
   followsRedirects?: boolean;
   /**
-   * Set by access control if the transaction uses a view. Undefined for root, a peer, or a caller without a token, who
+   * Set by access control if the transaction may use a view. Undefined for root, a peer, or a caller without a token, who
    * may use anyone's view.
    */
   user?: string | undefined;
@@ -97,6 +97,11 @@ export interface ScanQuery extends ScanSelection {
   readonly openSnapshot?: boolean | undefined;
   /** With `openSnapshot`: no page follows one that reaches the limit. */
   readonly limitIsTotal?: boolean | undefined;
+  /** Selects a page of a listing. The transport turns such a query into one without (core/scan/listing.ts). */
+  readonly cursor?: Uint8Array | undefined;
+  /** In a transaction view: the keys that the transaction has written, and those that it has deleted. */
+  readonly addedKeys?: readonly Uint8Array[] | undefined;
+  readonly removedKeys?: readonly Uint8Array[] | undefined;
   /** The caller neither renews nor closes the scan's snapshot, and may never ask for another page. */
   readonly mayBeAbandoned?: boolean | undefined;
   /** See {@link TxnRequest.user}. Set only with `view` or `openSnapshot`. */

@@ -2,6 +2,7 @@
 
 import type { GroupId } from '../domain/cluster/groups.js';
 import type { Holder } from '../domain/holders.js';
+import type { RangeRecord } from '../domain/kv/command.js';
 import type { Txn } from '../domain/kv/txn.js';
 import type { AttemptId, ResolveStep, Vote } from '../domain/txn/step.js';
 import type { ContendedKey } from './contention.js';
@@ -51,6 +52,8 @@ export interface TxnCalls {
   /** Returns once the resolves are applied. */
   resolve(group: GroupId, resolutions: readonly Resolution[]): Promise<void>;
   inquire(home: GroupId, inquiries: readonly Inquiry[]): Promise<Decisions>;
+  /** Returns once the record is applied. */
+  recordRange(group: GroupId, range: RangeRecord, timeoutMs: number): Promise<void>;
 }
 
 /** Adds the calls that concern a member, and not one of its groups. */

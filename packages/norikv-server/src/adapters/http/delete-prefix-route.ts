@@ -1,22 +1,17 @@
-// `DELETE /kv/?prefix=P` and `DELETE /kv/?all=true`: lists a page of keys, deletes them, and repeats.
+// `DELETE /kv/?prefix=P` and `DELETE /kv/?all=true`: sends the requests of a range delete, as an SDK does.
 import type { ServerResponse } from 'node:http';
-import { NO_TOKEN } from '../../core/scan/scan-range.js';
+import { STEP_OPERATIONS } from '../../core/admission/admitted-reads.js';
+import type { TxnSuccess } from '../../domain/kv/txn.js';
 import { NodeError } from '../../domain/node-error.js';
-import type { ScanQuery } from '../../ports/kv.js';
-import type { DisconnectSignal, SingleOperations } from '../requests/single-operation.js';
+import type { DisconnectSignal } from '../requests/single-operation.js';
 import { refuseBody, refuseIgnoredHeaders } from './ignored-input.js';
 import { bytesParameter, choiceParameter, parseQuery } from './query.js';
 import { disconnectSignal, errorBody, sendErrorBody, sendJson } from './reply.js';
 import { type RouteContext, TIMEOUT_MS } from './route-context.js';
 import { KEYS_ROUTE } from './routes.js';
-import { allPages } from './scan-route.js';
 
-/** The keys of a page, which are all deleted at once. */
-const PAGE_KEYS = 256;
-/** A disconnect takes effect between pages. With the request's signal, each delete would leave a listener on it. */
+/** A disconnect takes effect between steps. With the request's signal, each step would leave a listener on it. */
 const CONNECTED: DisconnectSignal = { aborted: false, addEventListener: () => {} };
-/** The codes of a delete that may have been applied. */
-const AMBIGUOUS: ReadonlySet<string> = new Set(['OUTCOME_UNKNOWN', 'COMMIT_TIMEOUT']);
 
 const invalid = (message: string): NodeError => new NodeError('INVALID_ARGUMENT', `${message}. Nothing was deleted`);
 
@@ -43,49 +38,33 @@ const boundOf = (search: string, name: string): Uint8Array | undefined => {
   return bound;
 };
 
-const deleteKeys = async (
-  keys: readonly { readonly key: Uint8Array }[],
-  operations: SingleOperations,
-  progress: { deleted: number },
-): Promise<void> => {
-  const deadlineMs = operations.deadline(TIMEOUT_MS);
-  const writes = keys.map(({ key }) => operations.write({ kind: 'delete', key }, deadlineMs, CONNECTED));
-  const errors: NodeError[] = [];
-  for (const result of await Promise.allSettled(writes)) {
-    if (result.status === 'rejected') errors.push(result.reason);
-    else if (result.value.existed) progress.deleted++;
-  }
-  if (errors.length > 0) throw errors.find(({ code }) => AMBIGUOUS.has(code)) ?? errors[0];
-};
-
 /** Responds with `deleted`, also beside an error. @throws NodeError `INVALID_ARGUMENT` before anything is deleted */
 export const deletePrefix = async (response: ServerResponse, search: string, context: RouteContext): Promise<void> => {
   refuseIgnoredHeaders(response.req, 'If-Match and If-None-Match apply to one key, not to a prefix');
   await refuseBody(response, context);
-  const scan: Omit<ScanQuery, 'deadlineMs'> = {
-    prefix: prefixOf(search),
-    start: boundOf(search, 'start'),
-    startExclusive: false,
-    end: boundOf(search, 'end'),
-    endInclusive: false,
-    reverse: false,
-    limit: PAGE_KEYS,
-    token: NO_TOKEN,
-    consistency: 'linearizable',
-    maxStalenessMs: 0,
-    keysOnly: true,
-    forDelete: true,
-    signal: disconnectSignal(response),
-  };
-  const progress = { deleted: 0 };
+  const { operations, account } = context;
+  const prefix = prefixOf(search);
+  const start = boundOf(search, 'start');
+  const end = boundOf(search, 'end');
+  const range = { prefix, start, startExclusive: false, end, endInclusive: false };
+  const { socket } = response.req;
+  const signal = disconnectSignal(response);
+  let deleted = 0;
   try {
-    await context.account.operations.acquire(PAGE_KEYS, context.operations.deadline(TIMEOUT_MS));
-    for await (const { entries } of allPages(response, scan, context, TIMEOUT_MS)) {
-      await deleteKeys(entries, context.operations, progress);
+    await account.operations.acquire(STEP_OPERATIONS, operations.deadline(TIMEOUT_MS));
+    for (let step: Uint8Array | undefined, isDone = false; !isDone; isDone = step === undefined) {
+      if (signal.aborted) throw new NodeError('CANCELLED', 'The client disconnected');
+      const txn = { checks: [], reads: [], writes: [], deleteRange: { ...range, step } };
+      const result = (await operations.txn(txn, undefined, operations.deadline(TIMEOUT_MS), CONNECTED)) as TxnSuccess;
+      deleted += result.deleted ?? 0;
+      step = result.nextStep;
+      // Restart the idle timeout, since nothing is sent before the last step.
+      socket.setTimeout(socket.timeout ?? 0);
     }
-    sendJson(response, 200, progress);
+    sendJson(response, 200, { deleted });
   } catch (error) {
     if (!(error instanceof NodeError)) context.defect(error);
-    sendErrorBody(response, { ...errorBody(error, context.httpAddress), ...progress });
+    const body = { ...errorBody(error, context.httpAddress), deleted };
+    sendErrorBody(response, body);
   }
 };

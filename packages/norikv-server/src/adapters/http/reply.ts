@@ -44,12 +44,13 @@ export const NOT_FOUND = Object.freeze({ code: 'NOT_FOUND', message: 'There is n
  * @param httpAddress looks up a node's HTTP address, since a leader hint has only its client address
  */
 export const errorBody = (reason: unknown, httpAddress?: (nodeId: string) => string | undefined) => {
-  const { code, message, current, leader, retryAfterMs } =
+  const { code, message, current, writeIndex, leader, retryAfterMs } =
     reason instanceof NodeError ? reason : new NodeError('INTERNAL', "Internal error; see the node's log");
   return {
     code,
     message,
     current,
+    writeIndex,
     leader: leader && { ...leader, httpAddress: httpAddress?.(leader.id) },
     retryAfterMs,
   };

@@ -13,6 +13,7 @@ export const KEYS_ROUTE = {
     'start',
     'end',
     'after',
+    'cursor',
     'limit',
     'reverse',
     'keys_only',

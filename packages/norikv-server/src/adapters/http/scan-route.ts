@@ -12,6 +12,7 @@ import { keyProblem, viewFreshnessProblem } from '../../core/requests/validation
 import { coveredRange } from '../../core/scan/covered-range.js';
 import { decodeToken, encodeToken, NO_TOKEN, rangeOf } from '../../core/scan/scan-range.js';
 import { isSnapshotLoss } from '../../core/service/view-dispatcher.js';
+import type { ScanEntry } from '../../domain/kv/read.js';
 import { NodeError } from '../../domain/node-error.js';
 import type { ScanPage, ScanQuery } from '../../ports/kv.js';
 import type { SingleOperations } from '../requests/single-operation.js';
@@ -86,7 +87,7 @@ const firstNonEmptyPage = async (
 };
 
 /** Yields the pages of a whole range. Each has its own deadline. @throws NodeError */
-export async function* allPages(
+async function* allPages(
   { req: { socket } }: ServerResponse,
   query: Omit<ScanQuery, 'deadlineMs'>,
   { operations, clock }: RouteContext,
@@ -197,6 +198,25 @@ const explainLoss = (error: unknown, { token, countOnly }: ScanQuery): never => 
   throw new NodeError(code, `${message} ${advice}`, { cause: error, retryAfterMs });
 };
 
+/**
+ * A page of a listing. It ends early, with a cursor for the rest, at the size of a scan's page or after half of the
+ * timeout.
+ */
+const readListing = async (operations: SingleOperations, query: ScanQuery, timeoutMs: number): Promise<ScanPage> => {
+  const entries: ScanEntry[] = [];
+  let bytes = 0;
+  for (let token = query.token; ;) {
+    const page = await operations.scan({ ...query, token });
+    entries.push(...page.entries);
+    for (const { key, value } of page.entries) bytes += key.length + value.length;
+    token = page.nextToken;
+    const isLate = operations.deadline(timeoutMs / 2) >= query.deadlineMs;
+    if (token.length === 0 || bytes >= LIMITS.scanPageBytesMax || isLate) {
+      return { ...page, entries: page.backward ? entries.reverse() : entries };
+    }
+  }
+};
+
 /** Serves one page, or a count. @throws NodeError */
 export const sendScan = async (
   request: IncomingMessage,
@@ -242,6 +262,17 @@ export const sendScan = async (
   }
   if (scan.withExpiry && (scan.countOnly || format === 'text')) {
     throw new NodeError('INVALID_ARGUMENT', 'with_expiry=true needs entries in JSON: omit count and format');
+  }
+  if (new URLSearchParams(search).has('cursor')) {
+    if (after !== undefined || scan.countOnly || format === 'text' || isOn('snapshot')) {
+      throw new NodeError('INVALID_ARGUMENT', 'cursor selects a page in JSON: omit after, count, format and snapshot');
+    }
+    const listing = { ...scan, cursor: bytesParameter(search, 'cursor') ?? NO_BYTES };
+    const page = await readListing(operations, listing, timeoutMs);
+    const body = toJson(page, keysOnly, { cursor: page.cursor, previous: page.previous });
+    sendBytes(response, 200, body, JSON_TYPE);
+    if (request.method !== 'HEAD') account.keepResponse(body.length);
+    return;
   }
   const read = (each: ScanQuery): Promise<ScanPage> =>
     each.countOnly

@@ -112,6 +112,9 @@ export const txnCaller = (peers: PeerCalls): ((nodeId: string) => MemberTxnCalls
         term: Number(term),
       };
     },
+    async recordRange(group, range, timeoutMs) {
+      await call(nodeId, 'recordRange', { ...range, group, timeoutMs }, timeoutMs + RESPONSE_SLACK_MS);
+    },
     async contendedKeys() {
       const { keys } = await call(nodeId, 'listContendedKeys', {}, TIMEOUT_MS);
       return keys.map(({ group, key, waiters, waitMs }) => ({ group: asGroupId(group), key, waiters, waitMs }));
@@ -151,6 +154,10 @@ export const txnHandler = (calls: MemberTxnCalls): CallHandler =>
           decisionIndexes: decisionIndexes.some(Boolean) ? decisionIndexes.map((index) => BigInt(index ?? 0)) : [],
           term: BigInt(term),
         };
+      },
+      async recordRange({ group, start, end, clientId, timeoutMs }) {
+        await calls.recordRange(asGroupId(group), { start, end, clientId }, timeoutMs);
+        return {};
       },
       listContendedKeys: async () => ({ keys: [...(await calls.contendedKeys())] }),
     },

@@ -1,18 +1,14 @@
 // Promise-based operations for the transports that handle one request at a time: unary RPCs and REST.
 
 import type { Clock } from 'nori-io';
-import { batchNeedsTxn, batchTxn, OPERATION_KIND, type OperationKind, writeNeedsTxn } from 'norikv-protocol';
+import { isWritingTxn, OPERATION_KIND, type OperationKind } from 'norikv-protocol';
 import type { Account } from '../../core/admission/account.js';
 import { AdmittedGet } from '../../core/admission/admitted-get.js';
 import { admitScan, admitTxn } from '../../core/admission/admitted-reads.js';
-import {
-  conditionFailed,
-  keptTtlOfAbsentKey,
-  keyProblem,
-  operationProblem,
-  viewFreshnessProblem,
-} from '../../core/requests/validation.js';
+import { keyProblem, viewFreshnessProblem } from '../../core/requests/validation.js';
+import { scanOrList } from '../../core/scan/listing.js';
 import type { Holder } from '../../domain/holders.js';
+import { type BatchWrite, batchNeedsTxn } from '../../domain/kv/batch-txn.js';
 import { isLongPoll, type Txn, type TxnResult } from '../../domain/kv/txn.js';
 import type { TxnMessage } from '../../domain/kv/txn-message.js';
 import type { Version } from '../../domain/kv/version.js';
@@ -26,7 +22,6 @@ import type {
   ScanQuery,
   TxnRequest,
   WriteIdentity,
-  WriteOperation,
   WriteRequest,
 } from '../../ports/kv.js';
 import type { Trace, Tracing } from '../../ports/trace.js';
@@ -39,6 +34,7 @@ import {
   statusName,
   statusOfError,
 } from '../telemetry/request-metrics.js';
+import { writeAsTxn } from './write-as-txn.js';
 
 /** The result of a get. */
 export interface Found {
@@ -175,11 +171,17 @@ export class SingleOperations {
     );
   }
 
-  /** @throws NodeError */
-  scan(query: ScanQuery): Promise<ScanPage> {
+  /**
+   * @param restate may replace an error before it is counted
+   * @throws NodeError
+   */
+  scan(query: ScanQuery, restate = (error: unknown): unknown => error): Promise<ScanPage> {
     return this.measure(
       OPERATION_KIND.scan,
-      () => admitScan(this.#account, this.#node, query),
+      () =>
+        scanOrList(query, (scan) => admitScan(this.#account, this.#node, scan)).catch((error: unknown) =>
+          Promise.reject(restate(error)),
+        ),
       () => true,
     );
   }
@@ -189,7 +191,6 @@ export class SingleOperations {
    * @throws NodeError
    */
   write(write: SingleWrite, deadlineMs: number, disconnect: DisconnectSignal): Promise<Written> {
-    if (writeNeedsTxn(write)) return this.#writeAsTxn([write], deadlineMs, disconnect).then(([written]) => written!);
     const { identity } = write;
     return this.#writing(write, (sink, trace) =>
       this.#start({ operations: [toOperation(write, 0)], identity, deadlineMs, sink, trace }, disconnect),
@@ -206,7 +207,6 @@ export class SingleOperations {
     deadlineMs: number,
     disconnect: DisconnectSignal,
   ): Promise<Written[]> {
-    if (batchNeedsTxn(writes)) return this.#writeAsTxn(writes, deadlineMs, disconnect);
     const sinks: ResultSink[] = [];
     let trace: Trace | undefined;
     const begin = (sink: ResultSink, own: Trace | undefined): void => {
@@ -239,17 +239,8 @@ export class SingleOperations {
     deadlineMs: number,
     disconnect: DisconnectSignal,
   ): Promise<TxnResult> {
-    const run = async (trace: Trace | undefined): Promise<TxnResult> => {
-      const request: TxnRequest<TxnMessage> = { txn, identity, deadlineMs, trace, cancelled: disconnect.aborted };
-      const cancel = (): void => {
-        request.cancelled = true;
-        request.onCancel?.();
-      };
-      disconnect.addEventListener('abort', cancel, { once: true });
-      const result = await admitTxn(this.#account, this.#node, request);
-      if (txn.writes.length > 0) this.#account.host.hasWritten = true;
-      return result;
-    };
+    const run = (trace: Trace | undefined): Promise<TxnResult> =>
+      this.#runTxn({ txn, identity, deadlineMs, trace }, disconnect);
     const key = txn.writes[0]?.key ?? txn.reads[0] ?? txn.checks[0]?.key;
     return this.measure(OPERATION_KIND.txn, run, () => true, key, !isLongPoll(txn));
   }
@@ -300,37 +291,16 @@ export class SingleOperations {
     return this.closeView(view, this.deadline(ABANDON_TIMEOUT_MS)).catch(() => {});
   }
 
-  /** Runs puts and deletes as one transaction, and gives them the results and errors of an atomic batch. */
-  async #writeAsTxn(
-    writes: readonly SingleWrite[],
-    deadlineMs: number,
-    disconnect: DisconnectSignal,
-  ): Promise<Written[]> {
-    const batch = batchTxn(
-      writes.map((write, at) => {
-        const operation = toOperation(write, at);
-        const problem = operationProblem(operation);
-        if (problem !== undefined) throw problem;
-        const { key, value, ttlMs, ifAbsent, ifVersion } = operation;
-        if (write.kind === 'delete') return { kind: 'delete', key, ifAbsent, ifVersion };
-        return {
-          kind: 'put',
-          key,
-          value,
-          ttlMs,
-          keepTtl: write.keepTtl === true,
-          expiresAtMs: write.expiresAtMs,
-          ifAbsent,
-          ifVersion,
-        };
-      }),
-    );
-    if (batch.problem !== undefined) throw new NodeError('INVALID_ARGUMENT', `${batch.problem}.`);
-    const result = await this.txn(batch.txn, writes[0]!.identity, deadlineMs, disconnect);
-    if (result.ok) return batch.resultsOf(result).map(({ version, deleted = true }) => ({ version, existed: deleted }));
-    const at = batch.failedAt(result);
-    if (result.reason === 'absent') throw keptTtlOfAbsentKey(at, writes.length);
-    throw conditionFailed(writes[at]!.ifAbsent === true, result.current, at, writes.length);
+  async #runTxn(given: Omit<TxnRequest<TxnMessage>, 'cancelled'>, disconnect: DisconnectSignal): Promise<TxnResult> {
+    const request: TxnRequest<TxnMessage> = { ...given, cancelled: disconnect.aborted };
+    const cancel = (): void => {
+      request.cancelled = true;
+      request.onCancel?.();
+    };
+    disconnect.addEventListener('abort', cancel, { once: true });
+    const result = await admitTxn(this.#account, this.#node, request);
+    if (isWritingTxn(request.txn)) this.#account.host.hasWritten = true;
+    return result;
   }
 
   #writing({ kind, key }: SingleWrite, start: (sink: ResultSink, trace: Trace | undefined) => void): Promise<Written> {
@@ -346,6 +316,14 @@ export class SingleOperations {
   }
 
   #start(write: Omit<WriteRequest, 'cancelled'>, disconnect: DisconnectSignal): void {
+    const { operations, identity, deadlineMs, sink, trace } = write;
+    if (batchNeedsTxn(operations)) {
+      const run = (txn: Txn): Promise<TxnResult> => this.#runTxn({ txn, identity, deadlineMs, trace }, disconnect);
+      writeAsTxn(operations, sink, run).catch((error: NodeError) => {
+        for (const { tag } of operations) sink.failed(tag, error);
+      });
+      return;
+    }
     const request: WriteRequest = { ...write, cancelled: disconnect.aborted };
     disconnect.addEventListener('abort', () => (request.cancelled = true), { once: true });
     this.#node.write(request);
@@ -357,7 +335,7 @@ const EMPTY_TXN: Txn = { checks: [], reads: [], writes: [] };
 const CONNECTED: DisconnectSignal = { aborted: false, addEventListener: () => {} };
 const NO_BYTES = new Uint8Array(0);
 
-const toOperation = (write: SingleWrite, tag: number): WriteOperation => ({
+const toOperation = (write: SingleWrite, tag: number): BatchWrite => ({
   kind: write.kind,
   key: write.key,
   value: write.value ?? NO_BYTES,
@@ -365,4 +343,5 @@ const toOperation = (write: SingleWrite, tag: number): WriteOperation => ({
   ifAbsent: write.ifAbsent ?? false,
   ifVersion: write.ifVersion,
   tag,
+  ...((write.keepTtl || write.expiresAtMs !== undefined) && { keepTtl: write.keepTtl, expiresAtMs: write.expiresAtMs }),
 });

@@ -21,6 +21,7 @@ export const errorDetail = (error: NodeError): ErrorDetail =>
     leaderAddress: error.leader?.address ?? '',
     leaderTerm: BigInt(error.leader?.term ?? 0),
     retryAfterMs: Math.min(RETRY_AFTER_MS_MAX, Math.ceil(error.retryAfterMs ?? 0)),
+    writeIndex: error.writeIndex,
     ...(error.current === undefined
       ? {}
       : { current: { term: BigInt(error.current.term), index: BigInt(error.current.index) } }),

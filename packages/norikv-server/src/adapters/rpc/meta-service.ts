@@ -6,9 +6,9 @@ import {
   type ClusterView,
   ClusterViewSchema,
   KEY_HASH_NAME,
-  LATEST_REVISION,
   type Meta,
   NodeState,
+  PROTOCOL_REVISION,
   type WatchClusterResponse,
   WatchClusterResponseSchema,
 } from 'norikv-protocol';
@@ -38,7 +38,7 @@ const clusterView = (cluster: ClusterSnapshot): ClusterView =>
     shardTerms: cluster.shardTerms.map(BigInt),
     shardReplicaCounts: [...cluster.replicaCounts],
     shardReplicas: [...cluster.replicas],
-    protocolRevision: LATEST_REVISION,
+    protocolRevision: PROTOCOL_REVISION,
   });
 
 const encodedResponses = new WeakMap<ClusterSnapshot, WatchClusterResponse>();

@@ -2,6 +2,7 @@ import type { Clock } from 'nori-io';
 import {
   type AtomicKind,
   encodeTxnResponse,
+  isWritingTxn,
   LIMITS,
   OPERATION_KIND,
   type OperationColumns,
@@ -12,7 +13,9 @@ import {
 import { type Account, SMALL_RESULT_BYTES } from '../../core/admission/account.js';
 import { AdmittedGet, endGet } from '../../core/admission/admitted-get.js';
 import { admitScan, admitTxn, isWaiter, operationsOf } from '../../core/admission/admitted-reads.js';
+import { scanOrList } from '../../core/scan/listing.js';
 import type { Holder } from '../../domain/holders.js';
+import { type BatchWrite, batchNeedsTxn } from '../../domain/kv/batch-txn.js';
 import { isLongPoll } from '../../domain/kv/txn.js';
 import type { TxnMessage } from '../../domain/kv/txn-message.js';
 import { LIGHT } from '../../domain/memory-limits.js';
@@ -26,7 +29,8 @@ import type {
   WriteRequest,
 } from '../../ports/kv.js';
 import type { Logger } from '../../ports/logger.js';
-import type { OperationTrace, Trace, Tracing } from '../../ports/trace.js';
+import type { OperationTrace, Tracing } from '../../ports/trace.js';
+import { writeAsTxn } from '../requests/write-as-txn.js';
 import { noteTrace } from '../telemetry/failed-traces.js';
 import {
   operationName,
@@ -113,7 +117,7 @@ class RunningWrite implements WriteRequest, Cancellable {
     readonly identity: WriteIdentity | undefined,
     readonly deadlineMs: number,
     readonly sink: ResultSink,
-    readonly trace: Trace | undefined,
+    readonly trace: OperationTrace | undefined,
   ) {}
 
   cancel(): void {
@@ -482,7 +486,7 @@ export class OperationRunner implements ResultSink {
     try {
       const deadlineMs = this.#deadline(arrivedMs, reader.timeoutMs);
       const query = toScanQuery(decodeScanRequest(reader.scan), deadlineMs, cancellation);
-      const page = await admitScan(this.#account, this.#node, query);
+      const page = await scanOrList(query, (scan) => admitScan(this.#account, this.#node, scan));
       this.value(tag, { page, length: scanResponseSize(page) }, 0, 0, 0);
     } catch (error) {
       this.#rejected(tag, error, trace);
@@ -518,8 +522,8 @@ export class OperationRunner implements ResultSink {
       let result = admitTxn(this.#account, this.#node, running);
       if (isLongPoll(running.txn)) result = result.finally(() => this.#slots.restart(tag, this.#clock.monotonic()));
       const response = encodeTxnResponse(await result, Buffer.allocUnsafe);
-      if (running.txn.writes.length > 0) this.#account.host.hasWritten = true;
-      if (running.txn.writes.length > 0 && !this.#fits(response)) this.failed(tag, undeliverableResult());
+      if (isWritingTxn(running.txn)) this.#account.host.hasWritten = true;
+      if (isWritingTxn(running.txn) && !this.#fits(response)) this.failed(tag, undeliverableResult());
       else this.value(tag, response, 0, 0, 0);
     } catch (error) {
       this.#rejected(tag, error, trace);
@@ -549,11 +553,26 @@ export class OperationRunner implements ResultSink {
     }
     for (const { tag } of operations) this.#slots.setCancellable(tag, write);
     try {
-      this.#node.write(write);
+      if (batchNeedsTxn(operations)) this.#writeAsTxn(write);
+      else this.#node.write(write);
     } catch (error) {
-      const reason = this.#defect(error, trace);
-      for (const { tag } of operations) this.failed(tag, reason);
+      this.#failAll(write, error);
     }
+  }
+
+  #writeAsTxn(write: RunningWrite): void {
+    this.#account.host.slices.spend(TXN_COST, 0);
+    writeAsTxn(write.operations, this, (txn) => {
+      const running = new RunningTxn(txn, write.identity, write.deadlineMs, write.trace);
+      running.cancelled = write.cancelled;
+      for (const { tag } of write.operations) this.#slots.setCancellable(tag, running);
+      return admitTxn(this.#account, this.#node, running);
+    }).catch((error: unknown) => this.#failAll(write, error));
+  }
+
+  #failAll({ operations, trace }: RunningWrite, reason: unknown): void {
+    const error = reason instanceof NodeError ? reason : this.#defect(reason, trace);
+    for (const { tag } of operations) this.failed(tag, error);
   }
 
   #rejected(tag: number, reason: unknown, trace: OperationTrace | undefined): void {
@@ -567,9 +586,10 @@ export class OperationRunner implements ResultSink {
     return toNodeError(reason);
   }
 
-  #operation(kind: AtomicKind, arrivedMs: number): WriteOperation {
+  #operation(kind: AtomicKind, arrivedMs: number): BatchWrite {
     const reader = this.#reader;
-    return {
+    const { keepTtl, expiresAtMs } = reader;
+    const operation: WriteOperation = {
       kind: writeKindOf(kind),
       key: reader.key,
       value: reader.value,
@@ -578,6 +598,7 @@ export class OperationRunner implements ResultSink {
       ifVersion: reader.ifVersion ? { term: reader.ifVersionTerm, index: reader.ifVersionIndex } : undefined,
       tag: this.#open(arrivedMs),
     };
+    return keepTtl || expiresAtMs !== undefined ? { ...operation, keepTtl, expiresAtMs } : operation;
   }
 
   #deadline(arrivedMs: number, timeoutMs: number): number {

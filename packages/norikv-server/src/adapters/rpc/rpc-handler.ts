@@ -25,9 +25,9 @@ import {
   CLUSTER_ID_HEADER,
   Health,
   Kv,
-  LATEST_REVISION,
   LIMITS,
   Meta,
+  PROTOCOL_REVISION,
   REVISION_HEADER,
   ServerReflection,
   ServerReflectionV1Alpha,
@@ -276,7 +276,7 @@ export const createRpcHandler = (context: RpcContext): RpcHandler => {
     const check = isKvCall ? checkCluster(request.headers, authentication) : undefined;
     if (check?.clusterId) {
       response.setHeader(CLUSTER_ID_HEADER, check.clusterId);
-      response.setHeader(REVISION_HEADER, LATEST_REVISION);
+      response.setHeader(REVISION_HEADER, PROTOCOL_REVISION);
     }
     const verdict =
       check?.error ??

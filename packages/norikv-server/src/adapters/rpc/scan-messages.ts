@@ -1,7 +1,6 @@
 // Converts scan requests and pages, for both the `Scan` call and the scan rows of an operation frame.
 import { create } from '@bufbuild/protobuf';
 import { type ScanResponse, ScanResponseSchema } from 'norikv-protocol';
-import { NO_VALUE } from '../../domain/kv/read.js';
 import { NodeError } from '../../domain/node-error.js';
 import type { ScanPage, ScanQuery, ScanSignal } from '../../ports/kv.js';
 import { fromVersion, toConsistency } from './request-fields.js';
@@ -26,6 +25,9 @@ export const toScanQuery = (request: ScanFields, deadlineMs: number, signal: Sca
   view: request.view.length > 0 ? request.view : undefined,
   openSnapshot: request.openSnapshot,
   limitIsTotal: request.limitIsTotal,
+  cursor: request.cursor,
+  addedKeys: request.addedKeys,
+  removedKeys: request.removedKeys,
   deadlineMs,
   signal,
 });
@@ -39,7 +41,7 @@ export const decodeScanRequest = (bytes: Uint8Array): ScanFields => {
   }
 };
 
-export const fromScanPage = ({ entries, nextToken, count = 0, covered, view = NO_VALUE }: ScanPage): ScanResponse =>
+export const fromScanPage = ({ entries, count = 0, cursor = '', previous = '', ...others }: ScanPage): ScanResponse =>
   create(ScanResponseSchema, {
     entries: entries.map(({ key, value, version, expiresAtMs }) => ({
       key,
@@ -47,8 +49,8 @@ export const fromScanPage = ({ entries, nextToken, count = 0, covered, view = NO
       version: version.index === 0 ? undefined : fromVersion(version),
       expiresAtMs: expiresAtMs === undefined ? undefined : BigInt(expiresAtMs),
     })),
-    nextToken,
     count: BigInt(count),
-    covered,
-    view,
+    cursor,
+    previous,
+    ...others,
   });

@@ -1,5 +1,5 @@
 // The transaction rows of an operation frame.
-import { decodeTxnRequest, OPERATION_KIND, type OperationReader } from 'norikv-protocol';
+import { decodeTxnRequest, isWritingTxn, OPERATION_KIND, type OperationReader } from 'norikv-protocol';
 import { isWaiter } from '../../core/admission/admitted-reads.js';
 import type { TxnMessage } from '../../domain/kv/txn-message.js';
 import { NodeError } from '../../domain/node-error.js';
@@ -19,7 +19,7 @@ export const txnOfRow = ({ kind, txn: message }: OperationReader): TxnMessage | 
     return toNodeError(error);
   }
   // A client retries such a row without a sequence, so its writes could be applied twice.
-  if (kind === OPERATION_KIND.readTxn && txn.writes.length > 0) {
+  if (kind === OPERATION_KIND.readTxn && isWritingTxn(txn)) {
     return new NodeError('INVALID_ARGUMENT', 'A row of kind 6 (read-only transaction) has writes: send it as kind 5');
   }
   return txn;

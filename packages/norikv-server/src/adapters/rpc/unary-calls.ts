@@ -1,14 +1,7 @@
 // The unary `Kv` calls, independent of the wire protocol. kv-handlers.ts and unary-methods.ts both use them.
 
 import { Code, ConnectError } from '@connectrpc/connect';
-import {
-  type CloseViewRequest,
-  type DeleteRequest,
-  OPERATION_KIND,
-  type OpenViewRequest,
-  type WriteIdentity,
-} from 'norikv-protocol';
-import { admitScan } from '../../core/admission/admitted-reads.js';
+import type { CloseViewRequest, DeleteRequest, OpenViewRequest, WriteIdentity } from 'norikv-protocol';
 import { viewFreshnessProblem } from '../../core/requests/validation.js';
 import type { PooledCaller, TxnResult } from '../../domain/kv/txn.js';
 import type { TxnMessage } from '../../domain/kv/txn-message.js';
@@ -42,11 +35,9 @@ const asLate = (error: unknown, signal: ScanSignal): unknown =>
 
 /** Every method rejects with a `NodeError`. */
 export class UnaryCalls {
-  readonly #parts: RunnerContext;
   readonly #operations: SingleOperations;
 
   constructor(parts: RunnerContext) {
-    this.#parts = parts;
     this.#operations = new SingleOperations(parts.node, parts.account, parts.clock, parts.metrics, parts.tracing);
   }
 
@@ -61,6 +52,8 @@ export class UnaryCalls {
       key: request.key,
       value: request.value,
       ttlMs: toInteger('ttl_ms', request.ttlMs),
+      keepTtl: request.keepTtl,
+      expiresAtMs: toInteger('expires_at_ms', request.expiresAtMs) || undefined,
       ifAbsent: request.ifAbsent,
       ifVersion: toIfVersion(request.ifVersion),
       identity: toIdentity(request.identity),
@@ -98,12 +91,7 @@ export class UnaryCalls {
   }
 
   async scan(request: ScanFields, deadlineMs: number, signal: ScanSignal): Promise<ScanPage> {
-    const { account, node } = this.#parts;
     const query = toScanQuery(request, deadlineMs, signal);
-    return this.#operations.measure(
-      OPERATION_KIND.scan,
-      () => admitScan(account, node, query).catch((error: unknown) => Promise.reject(asLate(error, signal))),
-      () => true,
-    );
+    return this.#operations.scan(query, (error) => asLate(error, signal));
   }
 }

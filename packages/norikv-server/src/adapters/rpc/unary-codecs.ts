@@ -48,6 +48,9 @@ const SCAN_FIELDS = [
   { bytes: 'view' },
   { flag: 'openSnapshot' },
   { flag: 'limitIsTotal' },
+  { bytes: 'cursor' },
+  { list: 'addedKeys' },
+  { list: 'removedKeys' },
 ] as const;
 
 /** Decodes requests; keeps nothing between them. */
@@ -79,7 +82,7 @@ class RequestDecoder extends FieldReader {
       else if (tag >>> 3 === 2) value = this.bytes(tag & 7);
       else return fromBinary(PutRequestSchema, message);
     }
-    return { key, value, ttlMs: 0n, ifAbsent: false };
+    return { key, value, ttlMs: 0n, ifAbsent: false, keepTtl: false, expiresAtMs: 0n };
   }
 
   /** @throws ProtocolError `PROTOCOL_MALFORMED` */
@@ -103,16 +106,25 @@ class RequestDecoder extends FieldReader {
       view: NO_BYTES,
       openSnapshot: false,
       limitIsTotal: false,
+      cursor: undefined,
+      addedKeys: [],
+      removedKeys: [],
     };
     while (this.hasMore) {
       const tag = this.tag();
       const field = SCAN_FIELDS[tag >>> 3];
       if (field === undefined) this.skip(tag & 7);
       else if ('bytes' in field) scan[field.bytes] = this.bytes(tag & 7);
+      else if ('list' in field) this.#addKey(scan[field.list], tag & 7);
       else if ('flag' in field) scan[field.flag] = this.uint32(tag & 7) !== 0;
       else scan[field.number] = this.uint32(tag & 7);
     }
     return scan;
+  }
+
+  #addKey(keys: Uint8Array[], wire: number): void {
+    if (keys.push(this.bytes(wire)) <= LIMITS.txnOperationsMax) return;
+    this.fail(`has over ${LIMITS.txnOperationsMax} added or removed keys, which is the limit`, 'the scan');
   }
 
   /** The identity in a `TxnRequest`. @throws Error if it is malformed */

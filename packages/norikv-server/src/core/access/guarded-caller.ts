@@ -1,10 +1,11 @@
 // The services behind a `Guard`. Each wrapper implements its interface method by method, so a method that is added to
 // an interface does not compile until it has a rule here.
 
+import { type DeleteRangeFields, isWritingTxn } from 'norikv-protocol';
 import type { Holder } from '../../domain/holders.js';
 import type { KeyRange } from '../../domain/kv/scan-range.js';
 import type { TxnResult } from '../../domain/kv/txn.js';
-import { type TxnMessage, usesView } from '../../domain/kv/txn-message.js';
+import { isComposite, type TxnMessage, usesView } from '../../domain/kv/txn-message.js';
 import type { NodeError } from '../../domain/node-error.js';
 import type { UserCommand } from '../../domain/users/user.js';
 import { commandProblem } from '../../domain/users/user-validation.js';
@@ -35,7 +36,7 @@ import type { Trace } from '../../ports/trace.js';
 import type { UserAdmin } from '../../ports/users.js';
 import { failRequest } from '../proposals/respond.js';
 import { coveredRange, isEmptyRange } from '../scan/covered-range.js';
-import { NO_TOKEN } from '../scan/scan-range.js';
+import { NO_TOKEN, scanOfDelete } from '../scan/scan-range.js';
 import { BACKUP_USERS_UNCONFIRMED, USERS_UNCONFIRMED } from './access-errors.js';
 import type { Caller, EventFeed, MetricsPage, Services } from './caller.js';
 import type { Guard } from './guard.js';
@@ -112,19 +113,31 @@ class GuardedNode implements KvNode {
       const { kind, key } = operations[i]!;
       if (grants?.canWrite(key)) continue;
       return operations.length > 1
-        ? this.#guard.denyAt('write', kind, `operation ${i}`)
+        ? this.#guard.denyAt('write', kind, `operation ${i}`)?.atWrite(i)
         : this.#guard.deny('write', kind);
     }
     return undefined;
   }
 
   txn(request: TxnRequest<TxnMessage>): Promise<TxnResult> {
+    const { deleteRange } = request.txn;
+    return deleteRange === undefined ? this.#txn(request) : this.#deleteRange(request, deleteRange);
+  }
+
+  /** Each step is checked, so a revoked grant stops the delete. */
+  async #deleteRange(request: TxnRequest<TxnMessage>, range: DeleteRangeFields): Promise<TxnResult> {
+    const query = scanOfDelete(range);
+    this.#checkScan(query);
+    if (range.step === undefined) this.#logDelete(query);
+    return this.#txn(request);
+  }
+
+  #txn(request: TxnRequest<TxnMessage>): Promise<TxnResult> {
     const { txn, identity } = request;
     const { sampler, isOff } = this.#guard;
     if (sampler.running !== undefined) for (const sample of sampler.running) sample.addTxn(txn, this.requester);
-    const error =
-      (isOff ? undefined : this.#txnError(txn)) ?? (txn.writes.length > 0 ? this.#scope(identity) : undefined);
-    if (usesView(txn)) request.user = this.#user;
+    const error = (isOff ? undefined : this.#txnError(txn)) ?? (isWritingTxn(txn) ? this.#scope(identity) : undefined);
+    if (usesView(txn) || isComposite(txn)) request.user = this.#user;
     return error === undefined ? this.#operations.txn(request) : Promise.reject(error);
   }
 
@@ -132,7 +145,7 @@ class GuardedNode implements KvNode {
     const { checks, reads, writes, unchanged, openView, closeView } = txn;
     const grants = this.#guard.principal?.grants;
     const write = writes.findIndex(({ key }) => !grants?.canWrite(key));
-    if (write >= 0) return this.#guard.denyAt('write', 'txn', `write ${write}`);
+    if (write >= 0) return this.#guard.denyAt('write', 'txn', `write ${write}`)?.atWrite(write);
     const check = checks.findIndex(({ key }) => !grants?.canRead(key));
     if (check >= 0) return this.#guard.denyAt('read', 'txn', `check ${check}`);
     const read = reads.findIndex((key) => !grants?.canRead(key));
@@ -148,17 +161,24 @@ class GuardedNode implements KvNode {
   }
 
   scan(query: ScanQuery): Promise<ScanPage> {
-    const { running } = this.#guard.sampler;
-    if (running !== undefined) for (const sample of running) sample.addScan(query.prefix, this.requester);
-    return this.#guard.isOff ? this.#allowedScan(query) : this.#checkedScan(query);
+    try {
+      this.#checkScan(query);
+      if (query.forDelete && query.token.length === 0) this.#logDelete(query);
+    } catch (error) {
+      return Promise.reject(error);
+    }
+    const needsUser = query.view !== undefined || query.openSnapshot;
+    return this.#operations.scan(needsUser ? { ...query, user: this.#user } : query);
   }
 
-  async #checkedScan(query: ScanQuery): Promise<ScanPage> {
-    const isAllowed = this.#guard.principal?.grants.canScan(query);
-    const need = query.forDelete ? 'delete' : 'scan';
-    const error = isAllowed ? undefined : this.#denyScan(need, coveredRange(query, NO_TOKEN));
+  /** @throws NodeError */
+  #checkScan(query: ScanQuery): void {
+    const { sampler, isOff, principal } = this.#guard;
+    if (sampler.running !== undefined)
+      for (const sample of sampler.running) sample.addScan(query.prefix, this.requester);
+    if (isOff || principal?.grants.canScan(query)) return;
+    const error = this.#denyScan(query.forDelete ? 'delete' : 'scan', coveredRange(query, NO_TOKEN));
     if (error !== undefined) throw error;
-    return this.#allowedScan(query);
   }
 
   #denyScan(need: 'scan' | 'delete', range: KeyRange): NodeError | undefined {
@@ -166,23 +186,11 @@ class GuardedNode implements KvNode {
     return this.#guard.deny(need === 'scan' ? 'view' : need, need);
   }
 
-  #allowedScan(query: ScanQuery): Promise<ScanPage> {
-    return query.forDelete && query.token.length === 0 ? this.#startDelete(query) : this.#scanAsUser(query);
-  }
-
   /** An invalid or empty range deletes nothing, and one with bounds must not read as a delete of its whole prefix. */
-  async #startDelete(query: ScanQuery): Promise<ScanPage> {
-    if (!isEmptyRange(coveredRange(query, NO_TOKEN))) {
-      const hasBounds = query.start !== undefined || query.end !== undefined;
-      this.#guard.logPrefixDelete({ prefixBytes: query.prefix.length, ...(hasBounds && { hasBounds }) });
-    }
-    return this.#scanAsUser(query);
-  }
-
-  #scanAsUser(query: ScanQuery): Promise<ScanPage> {
-    return this.#operations.scan(
-      query.view === undefined && !query.openSnapshot ? query : { ...query, user: this.#user },
-    );
+  #logDelete(query: ScanQuery): void {
+    if (isEmptyRange(coveredRange(query, NO_TOKEN))) return;
+    const hasBounds = query.start !== undefined || query.end !== undefined;
+    this.#guard.logPrefixDelete({ prefixBytes: query.prefix.length, ...(hasBounds && { hasBounds }) });
   }
 
   /** Root has no name here, because a node without access control does not recognize it. */

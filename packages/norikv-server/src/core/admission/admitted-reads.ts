@@ -8,6 +8,9 @@ import { type Account, nextEstimate } from './account.js';
 
 /** The heap of a page's entry, beside its key and value. */
 const ENTRY_BYTES = 64;
+/** The usual size of a step of a range delete, and the operations that its request counts as. */
+const STEP_BYTES = 256 * 1024;
+export const STEP_OPERATIONS = LIMITS.txnOperationsMax / 4;
 
 interface Read<Result> {
   readonly deadlineMs: number;
@@ -29,8 +32,9 @@ const pageBytes = ({ entries }: ScanPage): number => {
 
 const resultBytes = (result: TxnResult): number => {
   let bytes = 0;
-  if (result.ok) for (const found of result.reads) bytes += found?.value.length ?? 0;
-  return bytes;
+  if (!result.ok) return bytes;
+  for (const found of result.reads) bytes += found?.value.length ?? 0;
+  return bytes + (result.nextStep?.length ?? 0);
 };
 
 /** Takes room for a result. @returns the amount @throws NodeError */
@@ -86,6 +90,12 @@ const admit = async <Result>(account: Account, read: Read<Result>): Promise<Resu
   return admit(account, { ...read, bytes });
 };
 
+const closeSnapshot = (node: KvOperations, view: Uint8Array | undefined, deadlineMs: number): void => {
+  if (view === undefined) return;
+  const txn = { checks: [], reads: [], writes: [], view, closeView: true };
+  node.txn({ txn, identity: undefined, deadlineMs, cancelled: false }).catch(() => {});
+};
+
 /** @throws NodeError */
 export const admitScan = (account: Account, node: KvOperations, given: ScanQuery): Promise<ScanPage> => {
   const { holder } = account;
@@ -93,18 +103,13 @@ export const admitScan = (account: Account, node: KvOperations, given: ScanQuery
   if (query.countOnly) return node.scan(query);
   const { deadlineMs } = query;
   const bytes = 2 * ENTRY_BYTES * Math.min(query.limit || 0, LIMITS.scanLimitMax);
-  const discard = ({ view }: ScanPage): void => {
-    if (view === undefined) return;
-    const txn = { checks: [], reads: [], writes: [], view, closeView: true };
-    node.txn({ txn, identity: undefined, deadlineMs, cancelled: false }).catch(() => {});
-  };
   return admit(account, {
     deadlineMs,
     bytes,
     canRepeat: true,
     run: () => node.scan(query),
     sizeOf: pageBytes,
-    discard,
+    discard: ({ view }) => closeSnapshot(node, view, deadlineMs),
   });
 };
 
@@ -118,7 +123,8 @@ export const isWaiter = (txn: TxnMessage): boolean => isLongPoll(txn) || txn.ope
  * How many operations a transaction counts as. One that writes cannot be repeated if its result has no room, so it is
  * charged here for the most that it may read.
  */
-export const operationsOf = ({ checks, reads, writes }: TxnMessage): number => {
+export const operationsOf = ({ checks, reads, writes, deleteRange }: TxnMessage): number => {
+  if (deleteRange?.step !== undefined) return STEP_OPERATIONS;
   const storedBytes = writes.length > 0 && reads.length > 0 ? LIMITS.txnStoredReadBytesMax : 0;
   const keys = Math.min(checks.length + reads.length + writes.length, LIMITS.txnOperationsMax);
   return 1 + (keys >> 2) + storedBytes / OPERATION_BYTES;
@@ -129,20 +135,25 @@ export const admitTxn = (account: Account, node: KvOperations, request: TxnReque
   const { txn } = request;
   if (account.holder !== undefined) request.holder = account.holder;
   if (isWaiter(txn)) return admitWaiter(account, node, request);
+  if (txn.deleteRange !== undefined) {
+    return admit(account, { ...txnRead(node, request), bytes: STEP_BYTES, canRepeat: false });
+  }
   if (txn.writes.length > 0 || txn.reads.length === 0) return node.txn(request);
   return admit(account, txnRead(node, request));
 };
 
 const txnRead = (node: KvOperations, request: TxnRequest<TxnMessage>): Read<TxnResult> => {
   const { txn, deadlineMs } = request;
-  const canRepeat = txn.openView !== 'snapshot' && !txn.closeView;
+  const closesView = txn.closeView || (txn.getMany === 'last' && txn.view !== undefined);
+  const canRepeat = txn.openView !== 'snapshot' && !closesView;
   const bytes = canRepeat ? 0 : Math.min(txn.reads.length * LIMITS.valueBytesMax, LIMITS.txnReadBytesMax);
   const run = (free: () => void): Promise<TxnResult> => {
     // Free the reservation while it waits in a contention queue. The transaction that it waits for may need that room.
     request.onQueued = free;
     return node.txn(request);
   };
-  return { deadlineMs, bytes, canRepeat, run, sizeOf: resultBytes };
+  const discard = (result: TxnResult): void => closeSnapshot(node, result.ok ? result.view : undefined, deadlineMs);
+  return { deadlineMs, bytes, canRepeat, run, sizeOf: resultBytes, discard };
 };
 
 const admitWaiter = async (

@@ -3,7 +3,7 @@ import type { Counter, Meter } from 'nori-observe';
 import type { GroupId } from '../../domain/cluster/groups.js';
 import type { Holder } from '../../domain/holders.js';
 import { isLongPoll, type TxnResult, txnBytes } from '../../domain/kv/txn.js';
-import { isViewRead, type TxnMessage } from '../../domain/kv/txn-message.js';
+import { isNeverForwarded, type TxnMessage } from '../../domain/kv/txn-message.js';
 import { limitsOf, type MemoryLimits } from '../../domain/memory-limits.js';
 import { asNodeError, type NodeError } from '../../domain/node-error.js';
 import { encodeForwarded, type ForwardedResult } from '../../domain/peer-calls/forwarded-operation.js';
@@ -268,7 +268,7 @@ export class RequestForwarder implements KvOperations {
   txn(request: TxnRequest<TxnMessage>): Promise<TxnResult> {
     const forwarding = this.#forwarding;
     request.followsRedirects = true;
-    if (forwarding === undefined || isViewRead(request.txn)) return this.#node.txn(request);
+    if (forwarding === undefined || isNeverForwarded(request.txn)) return this.#node.txn(request);
     const arrivedMs = this.#clock.monotonic();
     return this.#node.txn(request).catch((cause: unknown) => {
       const refusal = asNodeError(cause);

@@ -208,6 +208,10 @@ export class LeaderLocator {
     for (const { group, term } of led) this.note(group, nodeId, term);
   }
 
+  get isClosed(): boolean {
+    return this.#isClosed;
+  }
+
   close(): void {
     this.#isClosed = true;
     this.#searchTimer?.cancel();

@@ -242,6 +242,8 @@ const footprintOf = (proposal: Proposal): Footprint => {
     case 'sweep':
       // A sweep changes only keys that the other requests find absent, so it conflicts with none.
       return { ...NO_FOOTPRINT, operations: proposal.sweep.keys.length };
+    case 'range':
+      return { ...NO_FOOTPRINT, bytes: proposal.range.start.length + proposal.range.end.length, operations: 1 };
     case 'barrier':
     case 'time':
     case 'raise-limits':

@@ -5,7 +5,7 @@
 
 import type { Outcome } from '../../domain/dedup/outcome.js';
 import type { Holder } from '../../domain/holders.js';
-import { type Command, NO_OPERATIONS, type Sweep } from '../../domain/kv/command.js';
+import { type Command, NO_OPERATIONS, type RangeRecord, type Sweep } from '../../domain/kv/command.js';
 import { withPresenceChecks } from '../../domain/kv/keep-ttl.js';
 import { type Txn, type TxnResult, txnBytes } from '../../domain/kv/txn.js';
 import { NodeError } from '../../domain/node-error.js';
@@ -77,6 +77,7 @@ export type InternalCommand =
   /** An empty command in an entry of the format after which the group's decisions have their participants' changes. */
   | { readonly kind: 'log-copies' }
   | { readonly kind: 'sweep'; readonly timeMs: number; readonly sweep: Sweep }
+  | { readonly kind: 'range'; readonly range: RangeRecord }
   /** `part` is the one that the resolve is expected to end, so that the packer knows its keys and its size. */
   | { readonly kind: 'resolve'; readonly step: ResolveStep; readonly part: PreparedPart | undefined }
   | { readonly kind: 'forget'; readonly step: ForgetStep };
@@ -99,6 +100,7 @@ const IS_INTERNAL: {
   'raise-limits': true,
   'log-copies': true,
   sweep: true,
+  range: true,
   resolve: true,
   forget: true,
   marker: true,
@@ -121,6 +123,7 @@ export const unblocksReads = (proposal: Proposal): boolean => {
       return proposal.part !== undefined;
     case 'raise-limits':
     case 'sweep':
+    case 'range':
     case 'forget':
     case 'marker':
       return false;

@@ -40,9 +40,12 @@ const ERRORS: Readonly<Record<TxnError['reason'], (index: number, txn: Txn) => N
       'NOT_A_NUMBER',
       `The key of the increment (write ${index}) does not hold a 64-bit integer as decimal text. ` +
         'Nothing was written. Put a number there, or delete the key.',
+      { writeIndex: index },
     ),
   overflow: (index) =>
-    new NodeError('OUT_OF_RANGE', `The increment (write ${index}) would overflow 64 bits. Nothing was written.`),
+    new NodeError('OUT_OF_RANGE', `The increment (write ${index}) would overflow 64 bits. Nothing was written.`, {
+      writeIndex: index,
+    }),
   touches_too_large: () =>
     new NodeError(
       'INVALID_ARGUMENT',

@@ -87,11 +87,17 @@ const lockProblem = (txn: Txn): NodeError | undefined => {
   return invalid(`lock.waiter has ${waiter.length} bytes; it must have ${WAITER_BYTES}.`);
 };
 
+/** Whether each check is that of the delete at its position, as in a step of a range delete. */
+const checksOnlyItsDeletes = ({ checks, writes }: Txn): boolean =>
+  checks.length === writes.length &&
+  writes.every(({ kind, key }, at) => kind === 'delete' && keyText(key) === keyText(checks[at]!.key));
+
 /** Returns an `INVALID_ARGUMENT` error, or undefined if the transaction is valid. */
 export const txnProblem = (txn: Txn): NodeError | undefined => {
   const { checks, reads, writes } = txn;
   const count = checks.length + reads.length + writes.length + (txn.unchanged?.length ?? 0);
-  if (count > LIMITS.txnOperationsMax) {
+  const isTooLong = count > LIMITS.txnOperationsMax;
+  if (isTooLong && (count - checks.length > LIMITS.txnOperationsMax || !checksOnlyItsDeletes(txn))) {
     const items = txn.unchanged === undefined ? 'checks, reads and writes' : 'checks, reads, writes and ranges';
     return invalid(`The transaction has ${count} ${items}; the limit is ${LIMITS.txnOperationsMax}.`);
   }

@@ -1,5 +1,5 @@
 // Request validation. Each function returns an `INVALID_ARGUMENT` error, or undefined if its argument is valid.
-import { KEEP_TTL_OF_ABSENT_KEY, LIMITS } from 'norikv-protocol';
+import { LIMITS } from 'norikv-protocol';
 import type { WriteIdentity, WriteOperation } from '../../domain/kv/operation.js';
 import type { Version } from '../../domain/kv/version.js';
 import { NodeError } from '../../domain/node-error.js';
@@ -7,7 +7,7 @@ import type { ReadConsistency, ReadFreshness } from '../../ports/kv.js';
 
 export const invalid = (message: string): NodeError => new NodeError('INVALID_ARGUMENT', message);
 
-/** The error for the condition of operation `at` of `count`. The SDKs find its key by that position. */
+/** The error for the condition of operation `at` of `count`. */
 export const conditionFailed = (
   ifAbsent: boolean,
   current: Version | undefined,
@@ -15,24 +15,22 @@ export const conditionFailed = (
   count: number,
 ): NodeError => {
   const where = count === 1 ? '' : ` (operation ${at} of the batch; nothing was written)`;
-  if (ifAbsent) return new NodeError('ALREADY_EXISTS', `The key exists${where}.`, { current });
+  if (ifAbsent) return new NodeError('ALREADY_EXISTS', `The key exists${where}.`, { current, writeIndex: at });
   const state = current === undefined ? 'does not exist' : 'has a different version';
-  return new NodeError('VERSION_MISMATCH', `The key ${state}${where}.`, { current });
+  return new NodeError('VERSION_MISMATCH', `The key ${state}${where}.`, { current, writeIndex: at });
 };
 
 /** For a put that keeps the TTL, at this position of its batch. */
 export const keptTtlOfAbsentKey = (at: number, count: number): NodeError =>
   new NodeError(
     'VERSION_MISMATCH',
-    `${KEEP_TTL_OF_ABSENT_KEY}${count === 1 ? '' : ` (operation ${at} of the batch)`}.`,
+    'The key does not exist, so it has no TTL to keep, and nothing was written. To create the key, give it a TTL' +
+      `${count === 1 ? '' : ` (operation ${at} of the batch)`}.`,
+    { writeIndex: at },
   );
 
 export const crossShard = (): NodeError =>
-  new NodeError(
-    'CROSS_SHARD',
-    'All keys of an atomic batch must be in one shard. Use txn, which takes any keys, or give them the same ' +
-      'hash tag, as in {user:42}:name and {user:42}:mail.',
-  );
+  new NodeError('CROSS_SHARD', 'All keys of a forwarded batch must be in one shard.');
 
 export const keyProblem = (key: Uint8Array): NodeError | undefined => {
   if (key.length === 0) return invalid('The key is empty; keys have 1 to 1024 bytes.');

@@ -15,6 +15,9 @@ export const successor = (key: Uint8Array): Uint8Array => {
 
 export const isEmptyRange = ({ start, end }: KeyRange): boolean => end.length > 0 && compareKeys(start, end) >= 0;
 
+export const isInRange = (key: Uint8Array, { start, end }: KeyRange): boolean =>
+  compareKeys(start, key) <= 0 && (end.length === 0 || compareKeys(key, end) < 0);
+
 /**
  * The range that a page has examined, including its gaps: from the query's token up to the page's.
  * @throws NodeError `INVALID_ARGUMENT`

@@ -1,6 +1,6 @@
 // Resolves a query's prefix, bounds and resume token to one key range, and encodes the token for the next page.
 
-import { LIMITS } from 'norikv-protocol';
+import { type DeleteRangeFields, LIMITS } from 'norikv-protocol';
 import type { ScanRange } from '../../domain/kv/read.js';
 import { NodeError } from '../../domain/node-error.js';
 import type { ScanQuery } from '../../ports/kv.js';
@@ -91,8 +91,26 @@ export const encodeToken = (lastKey: Uint8Array): Uint8Array => {
  * @throws NodeError `INVALID_ARGUMENT`
  */
 export const decodeToken = (token: Uint8Array): Uint8Array => {
-  if (token[0] !== TOKEN_FORMAT || token.length < 2 || token.length > LIMITS.keyBytesMax + 1) {
-    throw new NodeError('INVALID_ARGUMENT', 'The scan token is invalid. Start the scan again.');
-  }
+  if (token[0] !== TOKEN_FORMAT || token.length < 2 || token.length > LIMITS.keyBytesMax + 1) throw invalidToken();
   return token.subarray(1);
 };
+
+export const invalidToken = (): NodeError =>
+  new NodeError('INVALID_ARGUMENT', 'The scan token is invalid. Start the scan again.');
+
+/** The scan of the keys that a range delete selects. */
+export const scanOfDelete = ({ prefix, start, startExclusive, end, endInclusive }: DeleteRangeFields): ScanQuery => ({
+  prefix,
+  start,
+  startExclusive,
+  end,
+  endInclusive,
+  reverse: false,
+  limit: 0,
+  token: NO_TOKEN,
+  consistency: 'linearizable',
+  maxStalenessMs: 0,
+  forDelete: true,
+  deadlineMs: Number.POSITIVE_INFINITY,
+  signal: undefined,
+});

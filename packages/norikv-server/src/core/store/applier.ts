@@ -143,7 +143,7 @@ export class Applier {
     // 5. Watches receive the changes.
     changes.onEntryApplied(machine, entry);
     // 6. Listeners, such as the consistency check, see the state of exactly this entry.
-    for (const listener of listeners) listener.onEntryApplied?.(machine);
+    for (const listener of listeners) listener.onEntryApplied?.(machine, commands);
     if (resolving !== undefined) {
       // 7. The requests that wait for the unlocked keys run before the next entry can lock them again.
       for (const part of resolving) waits.onUnlocked(group, part);

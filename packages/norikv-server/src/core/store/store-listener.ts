@@ -1,4 +1,5 @@
 import type { GroupId } from '../../domain/cluster/groups.js';
+import type { Command } from '../../domain/kv/command.js';
 import type { Proposal } from '../proposals/proposal.js';
 import type { ApplyResult, GroupStateMachine } from '../state-machine/group-state-machine.js';
 
@@ -8,7 +9,7 @@ import type { ApplyResult, GroupStateMachine } from '../state-machine/group-stat
  */
 export interface StoreListener {
   /** An entry has been applied. The storage has its writes, and none of a later entry. */
-  onEntryApplied?(machine: GroupStateMachine): void;
+  onEntryApplied?(machine: GroupStateMachine, commands: readonly Command[]): void;
   /** The group's prepared parts or commit records may have changed. */
   onTxnState?(group: GroupId): void;
   /** The proposals of an entry that this node proposed have received their results. */

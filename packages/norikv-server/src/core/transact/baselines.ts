@@ -8,6 +8,7 @@ import { nameOf } from '../../domain/txn/step.js';
 import type { PreparedPart } from '../../domain/txn/txn-table.js';
 import type { Baseline } from '../../domain/txn/view.js';
 import type { Store } from '../store/store.js';
+import { RecordedRanges } from './recorded-ranges.js';
 
 /** How long new baselines share an anchor. */
 const ANCHOR_EVERY_MS = 5_000;
@@ -85,6 +86,7 @@ export interface BaselinesDependencies {
  * later.
  */
 export class Baselines {
+  readonly recordedRanges = new RecordedRanges();
   readonly #deps: BaselinesDependencies;
   /** Oldest first. */
   readonly #anchors: Anchor[] = [];
@@ -103,6 +105,10 @@ export class Baselines {
   constructor(deps: BaselinesDependencies) {
     this.#deps = deps;
     deps.store.subscribe({
+      onEntryApplied: ({ group }, commands) => {
+        if (this.#anchors.length === 0) return;
+        for (const { range } of commands) if (range !== undefined) this.recordedRanges.add(group, range, this.#serial);
+      },
       onTxnState: (group) => this.#backdate(group),
       onStateReplaced: (group) => {
         this.#replacedAfter.set(group, this.#serial);
@@ -243,6 +249,7 @@ export class Baselines {
     this.#anchors.splice(this.#anchors.indexOf(anchor), 1);
     timer.cancel();
     for (const release of releases) release();
+    if (this.#anchors.length === 0) this.recordedRanges.clear();
     this.#ageBackdated();
   }
 }

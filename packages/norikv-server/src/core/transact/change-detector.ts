@@ -50,7 +50,7 @@ const rankOf = ({ home, term, counter }: AttemptId): number => hashOf([counter, 
  *
  * For a commit, the applied state is not enough. Two transactions may each find a range empty, and each prepare an
  * insert into it. Neither insert is applied yet, so both would pass. A commit's validation therefore also looks for the
- * prepared writes of other attempts.
+ * prepared writes of other attempts, and for the start of a range delete.
  */
 export class ChangeDetector {
   readonly #deps: ChangeDetectorDependencies;
@@ -61,7 +61,7 @@ export class ChangeDetector {
 
   /** See `ViewCalls.validate`. */
   async validate(request: ValidateRequest): Promise<Validation> {
-    const { store, clock } = this.#deps;
+    const { store, clock, baselines } = this.#deps;
     const { baseline, ranges, attempt } = request;
     const deadlineMs = clock.monotonic() + request.timeoutMs;
     const isCurrent = store.reads.withoutBarrier(request.trustsLease ? 'lease' : 'linearizable');
@@ -73,7 +73,9 @@ export class ChangeDetector {
     const keysMax = attempt ? LIMITS.txnRangeKeysMax : Number.POSITIVE_INFINITY;
     const walk = { baseline, slicer: new ScanSlicer({ deadlineMs, signal: undefined }, clock), keysMax, keyCount: 0 };
     for (let index = 0; index < ranges.length && conflict === undefined; index++) {
-      const cause = await this.#changeIn(ranges[index]!, walk);
+      const range = ranges[index]!;
+      const isDeleted = attempt && baseline && baselines.recordedRanges.overlaps(range, baseline.serial);
+      const cause = isDeleted ? 'written' : await this.#changeIn(range, walk);
       if (cause !== undefined) conflict = { index, cause };
     }
     return { conflict, keyCount: walk.keyCount };

@@ -44,6 +44,8 @@ export interface CrossGroupTxnsDependencies extends SharedByUsers {
 export class CrossGroupTxns {
   /** What this node serves to itself and to its peers. */
   readonly calls: MemberTxnCalls;
+  /** Reaches the leader of each group, which may be this node. */
+  readonly leaderCalls: TxnCalls;
   readonly contention: ContentionMonitor;
   readonly #store: TxnStore;
   readonly #clock: Clock;
@@ -70,6 +72,7 @@ export class CrossGroupTxns {
     };
     const calls = new LeaderCalls(leaders, callsOf);
     const preparedBytes = (): number => this.#preparedBytes;
+    this.leaderCalls = calls;
     this.#store = store;
     this.#clock = clock;
     this.#resolver = new Resolver({ store, leaders, participants: calls });
@@ -89,6 +92,11 @@ export class CrossGroupTxns {
       resolve: (group, resolutions) => this.#resolve(group, resolutions),
       resolveGroups: (all) => resolveGroups(this.calls, clock, all),
       inquire: (home, inquiries) => this.#coordinator.inquire(home, inquiries),
+      recordRange: (group, range, timeoutMs) =>
+        new Promise((resolve, reject) => {
+          const settled = (error: unknown): void => (error === undefined ? resolve() : reject(error));
+          store.writes.propose(group, { kind: 'range', range }, settled, clock.monotonic() + timeoutMs);
+        }),
       contendedKeys: async () => this.contention.recentKeys,
     };
     this.#ageGauge = meter.gauge('norikv_txn_oldest_lock_age_seconds', undefined, {

@@ -1,4 +1,5 @@
 import type { GroupId } from '../../domain/cluster/groups.js';
+import type { RangeRecord } from '../../domain/kv/command.js';
 import type { Vote } from '../../domain/txn/step.js';
 import type { Decisions, Inquiry, PrepareRequest, Resolution, TxnCalls } from '../../ports/txn-calls.js';
 import type { LeaderLocator } from '../leaders/leader-locator.js';
@@ -24,5 +25,9 @@ export class LeaderCalls implements TxnCalls {
 
   inquire(home: GroupId, inquiries: readonly Inquiry[]): Promise<Decisions> {
     return this.#leaders.call(home, (nodeId) => this.#callsOf(nodeId).inquire(home, inquiries));
+  }
+
+  recordRange(group: GroupId, range: RangeRecord, timeoutMs: number): Promise<void> {
+    return this.#leaders.call(group, (nodeId) => this.#callsOf(nodeId).recordRange(group, range, timeoutMs));
   }
 }

@@ -38,6 +38,7 @@ export const resolveGroups = async (
 export class SharedResolveCalls implements TxnCalls {
   readonly prepare: TxnCalls['prepare'];
   readonly inquire: TxnCalls['inquire'];
+  readonly recordRange: TxnCalls['recordRange'];
   readonly #member: MemberTxnCalls;
   readonly #pending: Pending[] = [];
 
@@ -45,6 +46,7 @@ export class SharedResolveCalls implements TxnCalls {
     this.#member = member;
     this.prepare = (request) => member.prepare(request);
     this.inquire = (home, inquiries) => member.inquire(home, inquiries);
+    this.recordRange = (...args) => member.recordRange(...args);
   }
 
   resolve(group: GroupId, resolutions: readonly Resolution[]): Promise<void> {

@@ -7,6 +7,7 @@ import type { ByteWriter } from '../codec/byte-writer.js';
 import { hexToBytes, toHex } from '../codec/hex.js';
 import { decodeStep, encodeStep, hasPart, type TxnStep } from '../txn/step.js';
 import type { WriteIdentity, WriteOperation } from './operation.js';
+import type { KeyRange } from './scan-range.js';
 import type { Txn } from './txn.js';
 import { decodeTxn, encodeTxn } from './txn-codec.js';
 
@@ -15,6 +16,12 @@ export interface Sweep {
   readonly keys: readonly Uint8Array[];
   /** No other key with an expiry up to this time is pending. */
   readonly horizonMs: number;
+}
+
+/** Says that a client has begun to delete a range. It changes no key, and only the undo reads it (docs/rules.md, 33). */
+export interface RangeRecord extends KeyRange {
+  /** As in an idempotency key. Empty: the delete has none. */
+  readonly clientId: string;
 }
 
 /** A request as the log stores it: the fields of a `WriteRequest` that affect its outcome. */
@@ -27,6 +34,8 @@ export interface Command {
   readonly sweep?: Sweep | undefined;
   /** Set for a step of a transaction over several groups, which has no `operations` and needs entry format 5. */
   readonly step?: TxnStep | undefined;
+  /** Set for a range record, which has no `operations` and needs feature level 16. */
+  readonly range?: RangeRecord | undefined;
 }
 
 /**
@@ -53,6 +62,7 @@ const HAS_IDENTITY = 1;
 const IS_TXN = 2;
 const IS_SWEEP = 4;
 const HAS_STEP = 8;
+const IS_RANGE = 16;
 const KIND_PUT = 1;
 const KIND_DELETE = 2;
 const KIND_MASK = 0x03;
@@ -68,7 +78,12 @@ export const encodeCommands = (commands: readonly Command[], to: ByteWriter, for
   to.u8(format);
   to.varint(commands.length);
   for (const command of commands) {
-    const { identity, operations, txn, sweep, step } = command;
+    const { identity, operations, txn, sweep, step, range } = command;
+    if (range !== undefined) {
+      to.u8(IS_RANGE);
+      for (const bytes of [hexToBytes(range.clientId), range.start, range.end]) to.blob(bytes);
+      continue;
+    }
     if (sweep !== undefined) {
       encodeSweep(sweep, to);
       continue;
@@ -157,6 +172,11 @@ export const decodeCommands = (from: ByteReader): Command[] => {
     const flags = from.u8();
     if (flags === IS_SWEEP) {
       commands[i] = { identity: undefined, operations: NO_OPERATIONS, txn: undefined, sweep: decodeSweep(from) };
+      continue;
+    }
+    if (flags === IS_RANGE) {
+      const range = { clientId: toHex(from.blob()), start: from.blob(), end: from.blob() };
+      commands[i] = { identity: undefined, operations: NO_OPERATIONS, txn: undefined, range };
       continue;
     }
     if ((flags & ~(HAS_IDENTITY | IS_TXN | HAS_STEP)) !== 0)

@@ -58,6 +58,11 @@ export interface ScanPage {
   readonly covered?: KeyRange;
   /** With `openSnapshot`: the view for the following pages, if there are any. */
   readonly view?: Uint8Array;
+  /** For a page of a listing: the cursors of its neighbours. Each is undefined at its end of the listing. */
+  readonly cursor?: string | undefined;
+  readonly previous?: string | undefined;
+  /** The page of a listing was read from its end, so its entries are in the opposite order. */
+  readonly backward?: boolean;
 }
 
 /** The value and version in the entries of a keys-only scan. */

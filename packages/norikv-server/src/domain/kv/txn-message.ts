@@ -1,5 +1,6 @@
 // The protocol's `TxnRequest` carries more than transactions. Opening, reading and closing a view were added to it as
 // optional fields, so that they fit into the released frames. This file has that message, and what it can mean.
+import type { DeleteRangeFields } from 'norikv-protocol';
 import type { PooledCaller, Txn } from './txn.js';
 import type { ViewKind } from './view.js';
 
@@ -18,6 +19,8 @@ export interface TxnMessage extends Txn {
   readonly run?: number | undefined;
   readonly contended?: Uint8Array | undefined;
   readonly snapshotPrefix?: Uint8Array | undefined;
+  readonly getMany?: 'keep' | 'last' | undefined;
+  readonly deleteRange?: DeleteRangeFields | undefined;
   /** Not a field of the protocol: the transport adds it to `openView`. */
   readonly pool?: PooledCaller | undefined;
 }
@@ -68,6 +71,10 @@ export type ViewOperation = OpenSnapshot | OpenTransactionView | ReadView | Comm
 export const usesView = ({ view, unchanged, openView, closeView }: TxnMessage): boolean =>
   view !== undefined || unchanged !== undefined || openView !== undefined || closeView === true;
 
-/** Whether a message only opens, reads or closes a view. The receiving node serves it, so it is never forwarded. */
-export const isViewRead = (message: TxnMessage): boolean =>
-  usesView(message) && message.checks.length + message.writes.length === 0;
+/** Whether a message may need a snapshot that its caller has not asked for. The node turns it into further messages. */
+export const isComposite = ({ getMany, deleteRange }: TxnMessage): boolean =>
+  getMany !== undefined || deleteRange !== undefined;
+
+/** Whether the receiving node serves a message itself: a composite one, or one that only opens, reads or closes a view. */
+export const isNeverForwarded = (message: TxnMessage): boolean =>
+  isComposite(message) || (usesView(message) && message.checks.length + message.writes.length === 0);

@@ -63,6 +63,9 @@ export interface TxnSuccess {
   readonly writes: readonly TxnWriteResult[];
   /** Only for a request that opens a view. */
   readonly view?: Uint8Array;
+  /** Only for a range delete: the keys that this request has deleted, and the step of the next one, if any. */
+  readonly deleted?: number;
+  readonly nextStep?: Uint8Array | undefined;
 }
 
 /** The first condition that did not hold. Nothing was written. */

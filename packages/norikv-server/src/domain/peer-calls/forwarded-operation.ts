@@ -333,6 +333,7 @@ export const encodeResults = (results: readonly ForwardedResult[]): Uint8Array =
     if (ticket > 0 || expiresAtMs > 0) to.varint(ticket);
     if (expiresAtMs > 0) to.varint(expiresAtMs);
   }
+  if (last?.kind === 'failed' && last.error.writeIndex !== undefined) to.varint(last.error.writeIndex);
   return to.view();
 };
 
@@ -358,5 +359,8 @@ export const decodeResults = (bytes: Uint8Array): ForwardedResult[] => {
     else if (kind === RESULT.txn) results.push({ kind: 'txn', result: readTxnResult(from, left === 1) });
     else throw new RangeError(`unknown result kind ${kind}`);
   }
-  return results;
+  if (results.at(-1)?.kind !== 'failed' || from.remaining === 0) return results;
+  // All operations of a batch fail with the same error.
+  const writeIndex = from.varint();
+  return results.map((each) => (each.kind === 'failed' ? { ...each, error: each.error.atWrite(writeIndex) } : each));
 };

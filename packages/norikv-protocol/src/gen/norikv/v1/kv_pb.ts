@@ -14,7 +14,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file norikv/v1/kv.proto.
  */
 export const file_norikv_v1_kv: GenFile = /*@__PURE__*/
-  fileDesc("ChJub3Jpa3YvdjEva3YucHJvdG8SCW5vcmlrdi52MSJxCg9PcGVuVmlld1JlcXVlc3QSIQoEa2luZBgBIAEoDjITLm5vcmlrdi52MS5WaWV3S2luZBIOCgZwcmVmaXgYAiABKAwSKwoLY29uc2lzdGVuY3kYAyABKA4yFi5ub3Jpa3YudjEuQ29uc2lzdGVuY3kiIAoQT3BlblZpZXdSZXNwb25zZRIMCgR2aWV3GAEgASgMIiAKEENsb3NlVmlld1JlcXVlc3QSDAoEdmlldxgBIAEoDCITChFDbG9zZVZpZXdSZXNwb25zZSImCghLZXlSYW5nZRINCgVzdGFydBgBIAEoDBILCgNlbmQYAiABKAwinwEKClB1dFJlcXVlc3QSCwoDa2V5GAEgASgMEg0KBXZhbHVlGAIgASgMEg4KBnR0bF9tcxgDIAEoBBIRCglpZl9hYnNlbnQYBCABKAgSJgoKaWZfdmVyc2lvbhgFIAEoCzISLm5vcmlrdi52MS5WZXJzaW9uEioKCGlkZW50aXR5GAYgASgLMhgubm9yaWt2LnYxLldyaXRlSWRlbnRpdHkiMgoLUHV0UmVzcG9uc2USIwoHdmVyc2lvbhgBIAEoCzISLm5vcmlrdi52MS5WZXJzaW9uImAKCkdldFJlcXVlc3QSCwoDa2V5GAEgASgMEisKC2NvbnNpc3RlbmN5GAIgASgOMhYubm9yaWt2LnYxLkNvbnNpc3RlbmN5EhgKEG1heF9zdGFsZW5lc3NfbXMYAyABKA0iZwoLR2V0UmVzcG9uc2USDQoFZm91bmQYASABKAgSDQoFdmFsdWUYAiABKAwSIwoHdmVyc2lvbhgDIAEoCzISLm5vcmlrdi52MS5WZXJzaW9uEhUKDWV4cGlyZXNfYXRfbXMYBCABKAQicAoNRGVsZXRlUmVxdWVzdBILCgNrZXkYASABKAwSJgoKaWZfdmVyc2lvbhgCIAEoCzISLm5vcmlrdi52MS5WZXJzaW9uEioKCGlkZW50aXR5GAMgASgLMhgubm9yaWt2LnYxLldyaXRlSWRlbnRpdHkiRgoORGVsZXRlUmVzcG9uc2USDwoHZGVsZXRlZBgBIAEoCBIjCgd2ZXJzaW9uGAIgASgLMhIubm9yaWt2LnYxLlZlcnNpb24iiAMKC1NjYW5SZXF1ZXN0Eg4KBnByZWZpeBgBIAEoDBISCgVzdGFydBgCIAEoDEgAiAEBEhcKD3N0YXJ0X2V4Y2x1c2l2ZRgDIAEoCBIQCgNlbmQYBCABKAxIAYgBARIVCg1lbmRfaW5jbHVzaXZlGAUgASgIEg8KB3JldmVyc2UYBiABKAgSDQoFbGltaXQYByABKA0SKwoLY29uc2lzdGVuY3kYCCABKA4yFi5ub3Jpa3YudjEuQ29uc2lzdGVuY3kSDQoFdG9rZW4YCSABKAwSGAoQbWF4X3N0YWxlbmVzc19tcxgKIAEoDRITCgt3aXRoX2V4cGlyeRgLIAEoCBIRCglrZXlzX29ubHkYDCABKAgSEgoKY291bnRfb25seRgNIAEoCBISCgpmb3JfZGVsZXRlGA4gASgIEgwKBHZpZXcYDyABKAwSFQoNb3Blbl9zbmFwc2hvdBgQIAEoCBIWCg5saW1pdF9pc190b3RhbBgRIAEoCEIICgZfc3RhcnRCBgoEX2VuZCJ6CglTY2FuRW50cnkSCwoDa2V5GAEgASgMEg0KBXZhbHVlGAIgASgMEiMKB3ZlcnNpb24YAyABKAsyEi5ub3Jpa3YudjEuVmVyc2lvbhIaCg1leHBpcmVzX2F0X21zGAQgASgESACIAQFCEAoOX2V4cGlyZXNfYXRfbXMijAEKDFNjYW5SZXNwb25zZRIlCgdlbnRyaWVzGAEgAygLMhQubm9yaWt2LnYxLlNjYW5FbnRyeRISCgpuZXh0X3Rva2VuGAIgASgMEg0KBWNvdW50GAMgASgEEiQKB2NvdmVyZWQYBCABKAsyEy5ub3Jpa3YudjEuS2V5UmFuZ2USDAoEdmlldxgFIAEoDCKzAwoKVHhuUmVxdWVzdBIjCgZjaGVja3MYASADKAsyEy5ub3Jpa3YudjEuVHhuQ2hlY2sSDQoFcmVhZHMYAiADKAwSIwoGd3JpdGVzGAMgAygLMhMubm9yaWt2LnYxLlR4bldyaXRlEioKCGlkZW50aXR5GAQgASgLMhgubm9yaWt2LnYxLldyaXRlSWRlbnRpdHkSIQoEbG9jaxgFIAEoCzITLm5vcmlrdi52MS5Mb2NrV2FpdBIMCgR2aWV3GAYgASgMEiYKCXVuY2hhbmdlZBgHIAMoCzITLm5vcmlrdi52MS5LZXlSYW5nZRImCglvcGVuX3ZpZXcYCCABKA4yEy5ub3Jpa3YudjEuVmlld0tpbmQSEgoKY2xvc2VfdmlldxgJIAEoCBITCgtzY2FuX3ByZWZpeBgKIAEoDBIQCghpbXBsaWNpdBgLIAEoCBILCgNydW4YDCABKA0SEQoJY29udGVuZGVkGA0gASgMEhcKD3NuYXBzaG90X3ByZWZpeBgPIAEoDBIrCgtjb25zaXN0ZW5jeRgOIAEoDjIWLm5vcmlrdi52MS5Db25zaXN0ZW5jeSJKCghMb2NrV2FpdBIOCgZ3YWl0ZXIYASABKAwSDgoGdGlja2V0GAIgASgEEg8KB3dhaXRfbXMYAyABKA0SDQoFbGVhdmUYBCABKAgitwEKCFR4bkNoZWNrEiYKBGtpbmQYASABKA4yGC5ub3Jpa3YudjEuVHhuQ2hlY2suS2luZBILCgNrZXkYAiABKAwSIwoHdmVyc2lvbhgDIAEoCzISLm5vcmlrdi52MS5WZXJzaW9uIlEKBEtpbmQSFAoQS0lORF9VTlNQRUNJRklFRBAAEhAKDEtJTkRfVkVSU0lPThABEg8KC0tJTkRfQUJTRU5UEAISEAoMS0lORF9QUkVTRU5UEAMixwIKCFR4bldyaXRlEiYKBGtpbmQYASABKA4yGC5ub3Jpa3YudjEuVHhuV3JpdGUuS2luZBILCgNrZXkYAiABKAwSDQoFdmFsdWUYAyABKAwSDgoGdHRsX21zGAQgASgEEgoKAmJ5GAUgASgSEhAKA21pbhgGIAEoEkgAiAEBEhAKA21heBgHIAEoEkgBiAEBEhUKDWV4cGlyZXNfYXRfbXMYCCABKAQijwEKBEtpbmQSFAoQS0lORF9VTlNQRUNJRklFRBAAEgwKCEtJTkRfUFVUEAESDwoLS0lORF9ERUxFVEUQAhISCg5LSU5EX0lOQ1JFTUVOVBADEg4KCktJTkRfVE9VQ0gQBBIVChFLSU5EX1BVVF9LRUVQX1RUTBAFEhcKE0tJTkRfUFVUX0VYUElSRVNfQVQQBkIGCgRfbWluQgYKBF9tYXgilQEKC1R4blJlc3BvbnNlEiYKB2ZhaWx1cmUYASABKAsyFS5ub3Jpa3YudjEuVHhuRmFpbHVyZRIlCgVyZWFkcxgCIAMoCzIWLm5vcmlrdi52MS5HZXRSZXNwb25zZRIpCgZ3cml0ZXMYAyADKAsyGS5ub3Jpa3YudjEuVHhuV3JpdGVSZXN1bHQSDAoEdmlldxgEIAEoDCKDAgoKVHhuRmFpbHVyZRIsCgZyZWFzb24YASABKA4yHC5ub3Jpa3YudjEuVHhuRmFpbHVyZS5SZWFzb24SDQoFaW5kZXgYAiABKA0SIwoHY3VycmVudBgDIAEoCzISLm5vcmlrdi52MS5WZXJzaW9uEg4KBnRpY2tldBgEIAEoBBIVCg1leHBpcmVzX2F0X21zGAUgASgEImwKBlJlYXNvbhIWChJSRUFTT05fVU5TUEVDSUZJRUQQABIQCgxSRUFTT05fQ0hFQ0sQARIRCg1SRUFTT05fQk9VTkRTEAISEQoNUkVBU09OX0FCU0VOVBADEhIKDlJFQVNPTl9DSEFOR0VEEAQibAoOVHhuV3JpdGVSZXN1bHQSIwoHdmVyc2lvbhgBIAEoCzISLm5vcmlrdi52MS5WZXJzaW9uEg8KB2RlbGV0ZWQYAiABKAgSDQoFdmFsdWUYAyABKBISFQoNZXhwaXJlc19hdF9tcxgEIAEoBCKQAQoMV2F0Y2hSZXF1ZXN0EgwKBGtleXMYASADKAwSEAoIcHJlZml4ZXMYAiADKAwSDwoHaW5pdGlhbBgDIAEoCBIOCgZjdXJzb3IYBCABKAkSHAoUcHJvZ3Jlc3NfaW50ZXJ2YWxfbXMYBSABKA0SEAoIZXhwaXJpZXMYBiABKAgSDwoHcGFydGlhbBgHIAEoCCKAAgoNV2F0Y2hSZXNwb25zZRINCgVraW5kcxgBIAEoDBIMCgRrZXlzGAIgAygMEg4KBnZhbHVlcxgDIAMoDBINCgV0ZXJtcxgEIAMoARIPCgdpbmRleGVzGAUgAygBEhMKC2V4cGlyaWVzX21zGAYgAygBEg4KBmN1cnNvchgHIAEoCRIOCgZzeW5jZWQYCCABKAgSDQoFcmVzZXQYCSABKAgSGgoSdW5yZWFjaGFibGVfZ3JvdXBzGAogASgNEhAKCGV4cGlyaWVzGAsgASgIEhEKCW5vX3F1b3J1bRgMIAEoCBIOCgZyZXN1bWUYDSABKAkSDQoFd2hvbGUYDiABKAgi+QMKDk9wZXJhdGlvbkZyYW1lEhAKCGZpcnN0X2lkGAEgASgNEg0KBWtpbmRzGAIgASgMEgwKBGtleXMYAyADKAwSDgoGdmFsdWVzGAQgAygMEhUKDWNvbnNpc3RlbmNpZXMYBSABKAwSEwoLdGltZW91dHNfbXMYBiADKA0SEQoJY2xpZW50X2lkGAcgASgMEhEKCXNlcXVlbmNlcxgIIAMoARINCgVmbG9vchgJIAEoARIPCgdhZ2VzX21zGAogAygNEhAKCHR0bF9yb3dzGAsgAygNEg8KB3R0bHNfbXMYDCADKAESFgoOaWZfYWJzZW50X3Jvd3MYDSADKA0SFwoPaWZfdmVyc2lvbl9yb3dzGA4gAygNEhgKEGlmX3ZlcnNpb25fdGVybXMYDyADKAESGgoSaWZfdmVyc2lvbl9pbmRleGVzGBAgAygBEhUKDWF0b21pY19zdGFydHMYESADKA0SFQoNYXRvbWljX2NvdW50cxgSIAMoDRIPCgdjYW5jZWxzGBMgAygNEhoKEm1heF9zdGFsZW5lc3Nlc19tcxgWIAMoDRINCgVzY2FucxgXIAMoDBISCgp0cmFjZV9yb3dzGBggAygNEhQKDHRyYWNlcGFyZW50cxgZIAMoCRIMCgR0eG5zGBogAygMSgQIFBAVSgQIFRAWItsCCgtSZXN1bHRGcmFtZRILCgNpZHMYASADKA0SEAoIc3RhdHVzZXMYAiABKAwSDgoGdmFsdWVzGAMgAygMEgwKBHRlcm0YBCABKA0SDQoFdGVybXMYBSADKAESDwoHaW5kZXhlcxgGIAMoARImCgZlcnJvcnMYByADKAsyFi5ub3Jpa3YudjEuRXJyb3JEZXRhaWwSEwoLZXhwaXJ5X3Jvd3MYCCADKA0SEwoLZXhwaXJpZXNfbXMYCSADKAESFgoJbm9fcXVvcnVtGAogASgISACIAQESGAoQbmV4dF9mcmFtZV9ieXRlcxgLIAEoDRImCgRyb2xlGAwgASgOMhMubm9yaWt2LnYxLk5vZGVSb2xlSAGIAQESGgoNdXBncmFkZV9vZmZlchgNIAEoDUgCiAEBQgwKCl9ub19xdW9ydW1CBwoFX3JvbGVCEAoOX3VwZ3JhZGVfb2ZmZXIqWAoIVmlld0tpbmQSGQoVVklFV19LSU5EX1VOU1BFQ0lGSUVEEAASFgoSVklFV19LSU5EX1NOQVBTSE9UEAESGQoVVklFV19LSU5EX1RSQU5TQUNUSU9OEAIqcwoITm9kZVJvbGUSGQoVTk9ERV9ST0xFX1VOU1BFQ0lGSUVEEAASFAoQTk9ERV9ST0xFX0xFQURFUhABEhYKEk5PREVfUk9MRV9GT0xMT1dFUhACEh4KGk5PREVfUk9MRV9QQVJUSUFMX0ZPTExPV0VSEAMy6AQKAkt2EjQKA1B1dBIVLm5vcmlrdi52MS5QdXRSZXF1ZXN0GhYubm9yaWt2LnYxLlB1dFJlc3BvbnNlEjQKA0dldBIVLm5vcmlrdi52MS5HZXRSZXF1ZXN0GhYubm9yaWt2LnYxLkdldFJlc3BvbnNlEj0KBkRlbGV0ZRIYLm5vcmlrdi52MS5EZWxldGVSZXF1ZXN0Ghkubm9yaWt2LnYxLkRlbGV0ZVJlc3BvbnNlEjcKBFNjYW4SFi5ub3Jpa3YudjEuU2NhblJlcXVlc3QaFy5ub3Jpa3YudjEuU2NhblJlc3BvbnNlEjQKA1R4bhIVLm5vcmlrdi52MS5UeG5SZXF1ZXN0GhYubm9yaWt2LnYxLlR4blJlc3BvbnNlEjwKBVdhdGNoEhcubm9yaWt2LnYxLldhdGNoUmVxdWVzdBoYLm5vcmlrdi52MS5XYXRjaFJlc3BvbnNlMAESOgoFQmF0Y2gSGS5ub3Jpa3YudjEuT3BlcmF0aW9uRnJhbWUaFi5ub3Jpa3YudjEuUmVzdWx0RnJhbWUSQQoIUGlwZWxpbmUSGS5ub3Jpa3YudjEuT3BlcmF0aW9uRnJhbWUaFi5ub3Jpa3YudjEuUmVzdWx0RnJhbWUoATABEkMKCE9wZW5WaWV3Ehoubm9yaWt2LnYxLk9wZW5WaWV3UmVxdWVzdBobLm5vcmlrdi52MS5PcGVuVmlld1Jlc3BvbnNlEkYKCUNsb3NlVmlldxIbLm5vcmlrdi52MS5DbG9zZVZpZXdSZXF1ZXN0Ghwubm9yaWt2LnYxLkNsb3NlVmlld1Jlc3BvbnNlQloKE2lvLmdpdGh1Yi5ub3Jpa3YudjFQAVo1Z2l0aHViLmNvbS9ub3Jpa3Yvbm9yaWt2L2NsaWVudHMvZ28vbm9yaWt2cGI7bm9yaWt2cGKqAglOb3JpS1YuVjFiBnByb3RvMw", [file_norikv_v1_types]);
+  fileDesc("ChJub3Jpa3YvdjEva3YucHJvdG8SCW5vcmlrdi52MSJxCg9PcGVuVmlld1JlcXVlc3QSIQoEa2luZBgBIAEoDjITLm5vcmlrdi52MS5WaWV3S2luZBIOCgZwcmVmaXgYAiABKAwSKwoLY29uc2lzdGVuY3kYAyABKA4yFi5ub3Jpa3YudjEuQ29uc2lzdGVuY3kiIAoQT3BlblZpZXdSZXNwb25zZRIMCgR2aWV3GAEgASgMIiAKEENsb3NlVmlld1JlcXVlc3QSDAoEdmlldxgBIAEoDCITChFDbG9zZVZpZXdSZXNwb25zZSImCghLZXlSYW5nZRINCgVzdGFydBgBIAEoDBILCgNlbmQYAiABKAwiyAEKClB1dFJlcXVlc3QSCwoDa2V5GAEgASgMEg0KBXZhbHVlGAIgASgMEg4KBnR0bF9tcxgDIAEoBBIRCglpZl9hYnNlbnQYBCABKAgSJgoKaWZfdmVyc2lvbhgFIAEoCzISLm5vcmlrdi52MS5WZXJzaW9uEioKCGlkZW50aXR5GAYgASgLMhgubm9yaWt2LnYxLldyaXRlSWRlbnRpdHkSEAoIa2VlcF90dGwYByABKAgSFQoNZXhwaXJlc19hdF9tcxgIIAEoBCIyCgtQdXRSZXNwb25zZRIjCgd2ZXJzaW9uGAEgASgLMhIubm9yaWt2LnYxLlZlcnNpb24iYAoKR2V0UmVxdWVzdBILCgNrZXkYASABKAwSKwoLY29uc2lzdGVuY3kYAiABKA4yFi5ub3Jpa3YudjEuQ29uc2lzdGVuY3kSGAoQbWF4X3N0YWxlbmVzc19tcxgDIAEoDSJnCgtHZXRSZXNwb25zZRINCgVmb3VuZBgBIAEoCBINCgV2YWx1ZRgCIAEoDBIjCgd2ZXJzaW9uGAMgASgLMhIubm9yaWt2LnYxLlZlcnNpb24SFQoNZXhwaXJlc19hdF9tcxgEIAEoBCJwCg1EZWxldGVSZXF1ZXN0EgsKA2tleRgBIAEoDBImCgppZl92ZXJzaW9uGAIgASgLMhIubm9yaWt2LnYxLlZlcnNpb24SKgoIaWRlbnRpdHkYAyABKAsyGC5ub3Jpa3YudjEuV3JpdGVJZGVudGl0eSJGCg5EZWxldGVSZXNwb25zZRIPCgdkZWxldGVkGAEgASgIEiMKB3ZlcnNpb24YAiABKAsyEi5ub3Jpa3YudjEuVmVyc2lvbiLSAwoLU2NhblJlcXVlc3QSDgoGcHJlZml4GAEgASgMEhIKBXN0YXJ0GAIgASgMSACIAQESFwoPc3RhcnRfZXhjbHVzaXZlGAMgASgIEhAKA2VuZBgEIAEoDEgBiAEBEhUKDWVuZF9pbmNsdXNpdmUYBSABKAgSDwoHcmV2ZXJzZRgGIAEoCBINCgVsaW1pdBgHIAEoDRIrCgtjb25zaXN0ZW5jeRgIIAEoDjIWLm5vcmlrdi52MS5Db25zaXN0ZW5jeRINCgV0b2tlbhgJIAEoDBIYChBtYXhfc3RhbGVuZXNzX21zGAogASgNEhMKC3dpdGhfZXhwaXJ5GAsgASgIEhEKCWtleXNfb25seRgMIAEoCBISCgpjb3VudF9vbmx5GA0gASgIEhIKCmZvcl9kZWxldGUYDiABKAgSDAoEdmlldxgPIAEoDBIVCg1vcGVuX3NuYXBzaG90GBAgASgIEhYKDmxpbWl0X2lzX3RvdGFsGBEgASgIEhMKBmN1cnNvchgSIAEoDEgCiAEBEhIKCmFkZGVkX2tleXMYEyADKAwSFAoMcmVtb3ZlZF9rZXlzGBQgAygMQggKBl9zdGFydEIGCgRfZW5kQgkKB19jdXJzb3IiegoJU2NhbkVudHJ5EgsKA2tleRgBIAEoDBINCgV2YWx1ZRgCIAEoDBIjCgd2ZXJzaW9uGAMgASgLMhIubm9yaWt2LnYxLlZlcnNpb24SGgoNZXhwaXJlc19hdF9tcxgEIAEoBEgAiAEBQhAKDl9leHBpcmVzX2F0X21zIsABCgxTY2FuUmVzcG9uc2USJQoHZW50cmllcxgBIAMoCzIULm5vcmlrdi52MS5TY2FuRW50cnkSEgoKbmV4dF90b2tlbhgCIAEoDBINCgVjb3VudBgDIAEoBBIkCgdjb3ZlcmVkGAQgASgLMhMubm9yaWt2LnYxLktleVJhbmdlEgwKBHZpZXcYBSABKAwSDgoGY3Vyc29yGAYgASgJEhAKCHByZXZpb3VzGAcgASgJEhAKCGJhY2t3YXJkGAggASgIIocECgpUeG5SZXF1ZXN0EiMKBmNoZWNrcxgBIAMoCzITLm5vcmlrdi52MS5UeG5DaGVjaxINCgVyZWFkcxgCIAMoDBIjCgZ3cml0ZXMYAyADKAsyEy5ub3Jpa3YudjEuVHhuV3JpdGUSKgoIaWRlbnRpdHkYBCABKAsyGC5ub3Jpa3YudjEuV3JpdGVJZGVudGl0eRIhCgRsb2NrGAUgASgLMhMubm9yaWt2LnYxLkxvY2tXYWl0EgwKBHZpZXcYBiABKAwSJgoJdW5jaGFuZ2VkGAcgAygLMhMubm9yaWt2LnYxLktleVJhbmdlEiYKCW9wZW5fdmlldxgIIAEoDjITLm5vcmlrdi52MS5WaWV3S2luZBISCgpjbG9zZV92aWV3GAkgASgIEhMKC3NjYW5fcHJlZml4GAogASgMEhAKCGltcGxpY2l0GAsgASgIEgsKA3J1bhgMIAEoDRIRCgljb250ZW5kZWQYDSABKAwSFwoPc25hcHNob3RfcHJlZml4GA8gASgMEisKC2NvbnNpc3RlbmN5GA4gASgOMhYubm9yaWt2LnYxLkNvbnNpc3RlbmN5EiQKCGdldF9tYW55GBAgASgOMhIubm9yaWt2LnYxLkdldE1hbnkSLAoMZGVsZXRlX3JhbmdlGBEgASgLMhYubm9yaWt2LnYxLkRlbGV0ZVJhbmdlIpMBCgtEZWxldGVSYW5nZRIOCgZwcmVmaXgYASABKAwSEgoFc3RhcnQYAiABKAxIAIgBARIXCg9zdGFydF9leGNsdXNpdmUYAyABKAgSEAoDZW5kGAQgASgMSAGIAQESFQoNZW5kX2luY2x1c2l2ZRgFIAEoCBIMCgRzdGVwGAYgASgMQggKBl9zdGFydEIGCgRfZW5kIkoKCExvY2tXYWl0Eg4KBndhaXRlchgBIAEoDBIOCgZ0aWNrZXQYAiABKAQSDwoHd2FpdF9tcxgDIAEoDRINCgVsZWF2ZRgEIAEoCCK3AQoIVHhuQ2hlY2sSJgoEa2luZBgBIAEoDjIYLm5vcmlrdi52MS5UeG5DaGVjay5LaW5kEgsKA2tleRgCIAEoDBIjCgd2ZXJzaW9uGAMgASgLMhIubm9yaWt2LnYxLlZlcnNpb24iUQoES2luZBIUChBLSU5EX1VOU1BFQ0lGSUVEEAASEAoMS0lORF9WRVJTSU9OEAESDwoLS0lORF9BQlNFTlQQAhIQCgxLSU5EX1BSRVNFTlQQAyLHAgoIVHhuV3JpdGUSJgoEa2luZBgBIAEoDjIYLm5vcmlrdi52MS5UeG5Xcml0ZS5LaW5kEgsKA2tleRgCIAEoDBINCgV2YWx1ZRgDIAEoDBIOCgZ0dGxfbXMYBCABKAQSCgoCYnkYBSABKBISEAoDbWluGAYgASgSSACIAQESEAoDbWF4GAcgASgSSAGIAQESFQoNZXhwaXJlc19hdF9tcxgIIAEoBCKPAQoES2luZBIUChBLSU5EX1VOU1BFQ0lGSUVEEAASDAoIS0lORF9QVVQQARIPCgtLSU5EX0RFTEVURRACEhIKDktJTkRfSU5DUkVNRU5UEAMSDgoKS0lORF9UT1VDSBAEEhUKEUtJTkRfUFVUX0tFRVBfVFRMEAUSFwoTS0lORF9QVVRfRVhQSVJFU19BVBAGQgYKBF9taW5CBgoEX21heCK5AQoLVHhuUmVzcG9uc2USJgoHZmFpbHVyZRgBIAEoCzIVLm5vcmlrdi52MS5UeG5GYWlsdXJlEiUKBXJlYWRzGAIgAygLMhYubm9yaWt2LnYxLkdldFJlc3BvbnNlEikKBndyaXRlcxgDIAMoCzIZLm5vcmlrdi52MS5UeG5Xcml0ZVJlc3VsdBIMCgR2aWV3GAQgASgMEg8KB2RlbGV0ZWQYBSABKA0SEQoJbmV4dF9zdGVwGAYgASgMIoMCCgpUeG5GYWlsdXJlEiwKBnJlYXNvbhgBIAEoDjIcLm5vcmlrdi52MS5UeG5GYWlsdXJlLlJlYXNvbhINCgVpbmRleBgCIAEoDRIjCgdjdXJyZW50GAMgASgLMhIubm9yaWt2LnYxLlZlcnNpb24SDgoGdGlja2V0GAQgASgEEhUKDWV4cGlyZXNfYXRfbXMYBSABKAQibAoGUmVhc29uEhYKElJFQVNPTl9VTlNQRUNJRklFRBAAEhAKDFJFQVNPTl9DSEVDSxABEhEKDVJFQVNPTl9CT1VORFMQAhIRCg1SRUFTT05fQUJTRU5UEAMSEgoOUkVBU09OX0NIQU5HRUQQBCJsCg5UeG5Xcml0ZVJlc3VsdBIjCgd2ZXJzaW9uGAEgASgLMhIubm9yaWt2LnYxLlZlcnNpb24SDwoHZGVsZXRlZBgCIAEoCBINCgV2YWx1ZRgDIAEoEhIVCg1leHBpcmVzX2F0X21zGAQgASgEIpABCgxXYXRjaFJlcXVlc3QSDAoEa2V5cxgBIAMoDBIQCghwcmVmaXhlcxgCIAMoDBIPCgdpbml0aWFsGAMgASgIEg4KBmN1cnNvchgEIAEoCRIcChRwcm9ncmVzc19pbnRlcnZhbF9tcxgFIAEoDRIQCghleHBpcmllcxgGIAEoCBIPCgdwYXJ0aWFsGAcgASgIIoACCg1XYXRjaFJlc3BvbnNlEg0KBWtpbmRzGAEgASgMEgwKBGtleXMYAiADKAwSDgoGdmFsdWVzGAMgAygMEg0KBXRlcm1zGAQgAygBEg8KB2luZGV4ZXMYBSADKAESEwoLZXhwaXJpZXNfbXMYBiADKAESDgoGY3Vyc29yGAcgASgJEg4KBnN5bmNlZBgIIAEoCBINCgVyZXNldBgJIAEoCBIaChJ1bnJlYWNoYWJsZV9ncm91cHMYCiABKA0SEAoIZXhwaXJpZXMYCyABKAgSEQoJbm9fcXVvcnVtGAwgASgIEg4KBnJlc3VtZRgNIAEoCRINCgV3aG9sZRgOIAEoCCL5AwoOT3BlcmF0aW9uRnJhbWUSEAoIZmlyc3RfaWQYASABKA0SDQoFa2luZHMYAiABKAwSDAoEa2V5cxgDIAMoDBIOCgZ2YWx1ZXMYBCADKAwSFQoNY29uc2lzdGVuY2llcxgFIAEoDBITCgt0aW1lb3V0c19tcxgGIAMoDRIRCgljbGllbnRfaWQYByABKAwSEQoJc2VxdWVuY2VzGAggAygBEg0KBWZsb29yGAkgASgBEg8KB2FnZXNfbXMYCiADKA0SEAoIdHRsX3Jvd3MYCyADKA0SDwoHdHRsc19tcxgMIAMoARIWCg5pZl9hYnNlbnRfcm93cxgNIAMoDRIXCg9pZl92ZXJzaW9uX3Jvd3MYDiADKA0SGAoQaWZfdmVyc2lvbl90ZXJtcxgPIAMoARIaChJpZl92ZXJzaW9uX2luZGV4ZXMYECADKAESFQoNYXRvbWljX3N0YXJ0cxgRIAMoDRIVCg1hdG9taWNfY291bnRzGBIgAygNEg8KB2NhbmNlbHMYEyADKA0SGgoSbWF4X3N0YWxlbmVzc2VzX21zGBYgAygNEg0KBXNjYW5zGBcgAygMEhIKCnRyYWNlX3Jvd3MYGCADKA0SFAoMdHJhY2VwYXJlbnRzGBkgAygJEgwKBHR4bnMYGiADKAxKBAgUEBVKBAgVEBYi2wIKC1Jlc3VsdEZyYW1lEgsKA2lkcxgBIAMoDRIQCghzdGF0dXNlcxgCIAEoDBIOCgZ2YWx1ZXMYAyADKAwSDAoEdGVybRgEIAEoDRINCgV0ZXJtcxgFIAMoARIPCgdpbmRleGVzGAYgAygBEiYKBmVycm9ycxgHIAMoCzIWLm5vcmlrdi52MS5FcnJvckRldGFpbBITCgtleHBpcnlfcm93cxgIIAMoDRITCgtleHBpcmllc19tcxgJIAMoARIWCglub19xdW9ydW0YCiABKAhIAIgBARIYChBuZXh0X2ZyYW1lX2J5dGVzGAsgASgNEiYKBHJvbGUYDCABKA4yEy5ub3Jpa3YudjEuTm9kZVJvbGVIAYgBARIaCg11cGdyYWRlX29mZmVyGA0gASgNSAKIAQFCDAoKX25vX3F1b3J1bUIHCgVfcm9sZUIQCg5fdXBncmFkZV9vZmZlcipYCghWaWV3S2luZBIZChVWSUVXX0tJTkRfVU5TUEVDSUZJRUQQABIWChJWSUVXX0tJTkRfU05BUFNIT1QQARIZChVWSUVXX0tJTkRfVFJBTlNBQ1RJT04QAipJCgdHZXRNYW55EhgKFEdFVF9NQU5ZX1VOU1BFQ0lGSUVEEAASEQoNR0VUX01BTllfS0VFUBABEhEKDUdFVF9NQU5ZX0xBU1QQAipzCghOb2RlUm9sZRIZChVOT0RFX1JPTEVfVU5TUEVDSUZJRUQQABIUChBOT0RFX1JPTEVfTEVBREVSEAESFgoSTk9ERV9ST0xFX0ZPTExPV0VSEAISHgoaTk9ERV9ST0xFX1BBUlRJQUxfRk9MTE9XRVIQAzLoBAoCS3YSNAoDUHV0EhUubm9yaWt2LnYxLlB1dFJlcXVlc3QaFi5ub3Jpa3YudjEuUHV0UmVzcG9uc2USNAoDR2V0EhUubm9yaWt2LnYxLkdldFJlcXVlc3QaFi5ub3Jpa3YudjEuR2V0UmVzcG9uc2USPQoGRGVsZXRlEhgubm9yaWt2LnYxLkRlbGV0ZVJlcXVlc3QaGS5ub3Jpa3YudjEuRGVsZXRlUmVzcG9uc2USNwoEU2NhbhIWLm5vcmlrdi52MS5TY2FuUmVxdWVzdBoXLm5vcmlrdi52MS5TY2FuUmVzcG9uc2USNAoDVHhuEhUubm9yaWt2LnYxLlR4blJlcXVlc3QaFi5ub3Jpa3YudjEuVHhuUmVzcG9uc2USPAoFV2F0Y2gSFy5ub3Jpa3YudjEuV2F0Y2hSZXF1ZXN0Ghgubm9yaWt2LnYxLldhdGNoUmVzcG9uc2UwARI6CgVCYXRjaBIZLm5vcmlrdi52MS5PcGVyYXRpb25GcmFtZRoWLm5vcmlrdi52MS5SZXN1bHRGcmFtZRJBCghQaXBlbGluZRIZLm5vcmlrdi52MS5PcGVyYXRpb25GcmFtZRoWLm5vcmlrdi52MS5SZXN1bHRGcmFtZSgBMAESQwoIT3BlblZpZXcSGi5ub3Jpa3YudjEuT3BlblZpZXdSZXF1ZXN0Ghsubm9yaWt2LnYxLk9wZW5WaWV3UmVzcG9uc2USRgoJQ2xvc2VWaWV3Ehsubm9yaWt2LnYxLkNsb3NlVmlld1JlcXVlc3QaHC5ub3Jpa3YudjEuQ2xvc2VWaWV3UmVzcG9uc2VCWgoTaW8uZ2l0aHViLm5vcmlrdi52MVABWjVnaXRodWIuY29tL25vcmlrdi9ub3Jpa3YvY2xpZW50cy9nby9ub3Jpa3ZwYjtub3Jpa3ZwYqoCCU5vcmlLVi5WMWIGcHJvdG8z", [file_norikv_v1_types]);
 
 /**
  * @generated from message norikv.v1.OpenViewRequest
@@ -167,6 +167,20 @@ export type PutRequest = Message<"norikv.v1.PutRequest"> & {
    * @generated from field: norikv.v1.WriteIdentity identity = 6;
    */
   identity?: WriteIdentity | undefined;
+
+  /**
+   * See TxnWrite.KIND_PUT_KEEP_TTL. An absent key is VERSION_MISMATCH.
+   *
+   * @generated from field: bool keep_ttl = 7;
+   */
+  keepTtl: boolean;
+
+  /**
+   * See TxnWrite.KIND_PUT_EXPIRES_AT. 0 or absent: the put has no absolute expiry.
+   *
+   * @generated from field: uint64 expires_at_ms = 8;
+   */
+  expiresAtMs: bigint;
 };
 
 /**
@@ -410,8 +424,7 @@ export type ScanRequest = Message<"norikv.v1.ScanRequest"> & {
   countOnly: boolean;
 
   /**
-   * The caller will delete these keys. The call fails with PERMISSION_DENIED unless it may write the whole range, so
-   * that a prefix delete is denied before it deletes anything.
+   * The call fails with PERMISSION_DENIED unless the caller may write the whole range.
    *
    * @generated from field: bool for_delete = 14;
    */
@@ -437,6 +450,33 @@ export type ScanRequest = Message<"norikv.v1.ScanRequest"> & {
    * @generated from field: bool limit_is_total = 17;
    */
   limitIsTotal: boolean;
+
+  /**
+   * Reads one page of a listing, in which a caller can go forward and back. It is empty for the first page, and
+   * otherwise `ScanResponse.cursor` or `previous` of a listing with the same `prefix` and `reverse`. White space around
+   * it is ignored. It never expires, and cannot select keys outside the prefix and the bounds.
+   *
+   * `limit` is then the size of the whole page, 100 by default. A page may need several responses: repeat the request
+   * with `next_token` until that is empty. `count_only` is not allowed, and `limit_is_total` is ignored.
+   *
+   * @generated from field: optional bytes cursor = 18;
+   */
+  cursor?: Uint8Array | undefined;
+
+  /**
+   * With a transaction view: keys that the transaction has written, and that the scan must therefore have. One that is
+   * not stored gets an empty value and no version. Keys outside the range are ignored.
+   *
+   * @generated from field: repeated bytes added_keys = 19;
+   */
+  addedKeys: Uint8Array[];
+
+  /**
+   * Likewise: keys that the transaction has deleted. Both lists together have up to 1,000 keys.
+   *
+   * @generated from field: repeated bytes removed_keys = 20;
+   */
+  removedKeys: Uint8Array[];
 };
 
 /**
@@ -517,6 +557,26 @@ export type ScanResponse = Message<"norikv.v1.ScanResponse"> & {
    * @generated from field: bytes view = 5;
    */
   view: Uint8Array;
+
+  /**
+   * With `ScanRequest.cursor`: the cursors of the next and the previous page, as URL-safe text. Each is empty at its end
+   * of the listing. Those of the last response count.
+   *
+   * @generated from field: string cursor = 6;
+   */
+  cursor: string;
+
+  /**
+   * @generated from field: string previous = 7;
+   */
+  previous: string;
+
+  /**
+   * With `ScanRequest.cursor`: the page was read from its end. Reverse the entries of all its responses.
+   *
+   * @generated from field: bool backward = 8;
+   */
+  backward: boolean;
 };
 
 /**
@@ -559,7 +619,7 @@ export type TxnRequest = Message<"norikv.v1.TxnRequest"> & {
 
   /**
    * Makes the transaction wait for its turn at a lock. It must consist of a check that a key is absent, and a put of
-   * that key with a TTL. A cluster of 0.7.0 that is held below feature level 8 ignores this field.
+   * that key with a TTL.
    *
    * @generated from field: norikv.v1.LockWait lock = 5;
    */
@@ -648,6 +708,24 @@ export type TxnRequest = Message<"norikv.v1.TxnRequest"> & {
    * @generated from field: norikv.v1.Consistency consistency = 14;
    */
   consistency: Consistency;
+
+  /**
+   * With only `reads`, and possibly `view` or `open_view`: they are the next keys of a list of any length, which the
+   * caller wants at one instant. The response has the first results that fit, and at least one. The caller sends the
+   * remaining keys in further requests. If there are any and the request has no view, the node opens an implicit
+   * snapshot for them, and returns it as `TxnResponse.view`.
+   *
+   * @generated from field: norikv.v1.GetMany get_many = 16;
+   */
+  getMany: GetMany;
+
+  /**
+   * Makes the request one step of a range delete. It counts as a write, and nothing else is allowed beside it but
+   * `identity`.
+   *
+   * @generated from field: norikv.v1.DeleteRange delete_range = 17;
+   */
+  deleteRange?: DeleteRange | undefined;
 };
 
 /**
@@ -656,6 +734,59 @@ export type TxnRequest = Message<"norikv.v1.TxnRequest"> & {
  */
 export const TxnRequestSchema: GenMessage<TxnRequest> = /*@__PURE__*/
   messageDesc(file_norikv_v1_kv, 14);
+
+/**
+ * Deletes the keys that a range had at one instant. A key that is written after that instant stays. Up to 1,000 keys
+ * are deleted atomically, and more in steps.
+ *
+ * The first request has no `step`, and deletes nothing. The caller then sends each `TxnResponse.next_step` back, with
+ * the same range and a new sequence, until that is empty. A request that is repeated with its identity counts once.
+ * One write grant must cover the range.
+ *
+ * @generated from message norikv.v1.DeleteRange
+ */
+export type DeleteRange = Message<"norikv.v1.DeleteRange"> & {
+  /**
+   * As in ScanRequest. Without any of them, all keys are deleted.
+   *
+   * @generated from field: bytes prefix = 1;
+   */
+  prefix: Uint8Array;
+
+  /**
+   * @generated from field: optional bytes start = 2;
+   */
+  start?: Uint8Array | undefined;
+
+  /**
+   * @generated from field: bool start_exclusive = 3;
+   */
+  startExclusive: boolean;
+
+  /**
+   * @generated from field: optional bytes end = 4;
+   */
+  end?: Uint8Array | undefined;
+
+  /**
+   * @generated from field: bool end_inclusive = 5;
+   */
+  endInclusive: boolean;
+
+  /**
+   * Opaque, and valid on every node. It has up to 1.75 MiB.
+   *
+   * @generated from field: bytes step = 6;
+   */
+  step: Uint8Array;
+};
+
+/**
+ * Describes the message norikv.v1.DeleteRange.
+ * Use `create(DeleteRangeSchema)` to create a new message.
+ */
+export const DeleteRangeSchema: GenMessage<DeleteRange> = /*@__PURE__*/
+  messageDesc(file_norikv_v1_kv, 15);
 
 /**
  * One poll of a lock's queue. clients/locks.md has the protocol.
@@ -697,7 +828,7 @@ export type LockWait = Message<"norikv.v1.LockWait"> & {
  * Use `create(LockWaitSchema)` to create a new message.
  */
 export const LockWaitSchema: GenMessage<LockWait> = /*@__PURE__*/
-  messageDesc(file_norikv_v1_kv, 15);
+  messageDesc(file_norikv_v1_kv, 16);
 
 /**
  * @generated from message norikv.v1.TxnCheck
@@ -724,7 +855,7 @@ export type TxnCheck = Message<"norikv.v1.TxnCheck"> & {
  * Use `create(TxnCheckSchema)` to create a new message.
  */
 export const TxnCheckSchema: GenMessage<TxnCheck> = /*@__PURE__*/
-  messageDesc(file_norikv_v1_kv, 16);
+  messageDesc(file_norikv_v1_kv, 17);
 
 /**
  * @generated from enum norikv.v1.TxnCheck.Kind
@@ -757,7 +888,7 @@ export enum TxnCheck_Kind {
  * Describes the enum norikv.v1.TxnCheck.Kind.
  */
 export const TxnCheck_KindSchema: GenEnum<TxnCheck_Kind> = /*@__PURE__*/
-  enumDesc(file_norikv_v1_kv, 16, 0);
+  enumDesc(file_norikv_v1_kv, 17, 0);
 
 /**
  * A field that does not belong to the kind must be absent.
@@ -821,7 +952,7 @@ export type TxnWrite = Message<"norikv.v1.TxnWrite"> & {
  * Use `create(TxnWriteSchema)` to create a new message.
  */
 export const TxnWriteSchema: GenMessage<TxnWrite> = /*@__PURE__*/
-  messageDesc(file_norikv_v1_kv, 17);
+  messageDesc(file_norikv_v1_kv, 18);
 
 /**
  * @generated from enum norikv.v1.TxnWrite.Kind
@@ -857,8 +988,7 @@ export enum TxnWrite_Kind {
   TOUCH = 4,
 
   /**
-   * A put that keeps the key's expiry, and has no `ttl_ms`. An absent key is REASON_ABSENT. A node whose ClusterView
-   * has a `protocol_revision` below 2 rejects it with INVALID_ARGUMENT.
+   * A put that keeps the key's expiry, and has no `ttl_ms`. An absent key is REASON_ABSENT.
    *
    * @generated from enum value: KIND_PUT_KEEP_TTL = 5;
    */
@@ -866,7 +996,7 @@ export enum TxnWrite_Kind {
 
   /**
    * A put that expires at `expires_at_ms`, and has no `ttl_ms`. If that time has passed, the put still replaces the
-   * old value, and the key is then absent. It is rejected while a node of 0.8 or earlier is in the cluster.
+   * old value, and the key is then absent. It needs feature level 16.
    *
    * @generated from enum value: KIND_PUT_EXPIRES_AT = 6;
    */
@@ -877,7 +1007,7 @@ export enum TxnWrite_Kind {
  * Describes the enum norikv.v1.TxnWrite.Kind.
  */
 export const TxnWrite_KindSchema: GenEnum<TxnWrite_Kind> = /*@__PURE__*/
-  enumDesc(file_norikv_v1_kv, 17, 0);
+  enumDesc(file_norikv_v1_kv, 18, 0);
 
 /**
  * @generated from message norikv.v1.TxnResponse
@@ -905,11 +1035,25 @@ export type TxnResponse = Message<"norikv.v1.TxnResponse"> & {
   writes: TxnWriteResult[];
 
   /**
-   * The view that `open_view` has opened.
+   * The view that `open_view` or `get_many` has opened.
    *
    * @generated from field: bytes view = 4;
    */
   view: Uint8Array;
+
+  /**
+   * For `delete_range`: the number of keys that this request has deleted.
+   *
+   * @generated from field: uint32 deleted = 5;
+   */
+  deleted: number;
+
+  /**
+   * For `delete_range`: the `step` of the next request. Empty: the range is deleted.
+   *
+   * @generated from field: bytes next_step = 6;
+   */
+  nextStep: Uint8Array;
 };
 
 /**
@@ -917,7 +1061,7 @@ export type TxnResponse = Message<"norikv.v1.TxnResponse"> & {
  * Use `create(TxnResponseSchema)` to create a new message.
  */
 export const TxnResponseSchema: GenMessage<TxnResponse> = /*@__PURE__*/
-  messageDesc(file_norikv_v1_kv, 18);
+  messageDesc(file_norikv_v1_kv, 19);
 
 /**
  * The first condition that did not hold. Checks are evaluated before writes.
@@ -962,7 +1106,7 @@ export type TxnFailure = Message<"norikv.v1.TxnFailure"> & {
  * Use `create(TxnFailureSchema)` to create a new message.
  */
 export const TxnFailureSchema: GenMessage<TxnFailure> = /*@__PURE__*/
-  messageDesc(file_norikv_v1_kv, 19);
+  messageDesc(file_norikv_v1_kv, 20);
 
 /**
  * @generated from enum norikv.v1.TxnFailure.Reason
@@ -1006,7 +1150,7 @@ export enum TxnFailure_Reason {
  * Describes the enum norikv.v1.TxnFailure.Reason.
  */
 export const TxnFailure_ReasonSchema: GenEnum<TxnFailure_Reason> = /*@__PURE__*/
-  enumDesc(file_norikv_v1_kv, 19, 0);
+  enumDesc(file_norikv_v1_kv, 20, 0);
 
 /**
  * @generated from message norikv.v1.TxnWriteResult
@@ -1046,7 +1190,7 @@ export type TxnWriteResult = Message<"norikv.v1.TxnWriteResult"> & {
  * Use `create(TxnWriteResultSchema)` to create a new message.
  */
 export const TxnWriteResultSchema: GenMessage<TxnWriteResult> = /*@__PURE__*/
-  messageDesc(file_norikv_v1_kv, 20);
+  messageDesc(file_norikv_v1_kv, 21);
 
 /**
  * Names 1 to 1,024 keys and prefixes in all. They may overlap; a change is still sent once.
@@ -1110,7 +1254,7 @@ export type WatchRequest = Message<"norikv.v1.WatchRequest"> & {
  * Use `create(WatchRequestSchema)` to create a new message.
  */
 export const WatchRequestSchema: GenMessage<WatchRequest> = /*@__PURE__*/
-  messageDesc(file_norikv_v1_kv, 21);
+  messageDesc(file_norikv_v1_kv, 22);
 
 /**
  * Changes, encoded as columns with one element per change. A response may have none. Each change arrives exactly once,
@@ -1207,8 +1351,7 @@ export type WatchResponse = Message<"norikv.v1.WatchResponse"> & {
    * The position within the initial state after these changes. Only a response without `cursor` has it, and none before
    * the node has its starting positions. A caller that keeps what it has received passes the latest one as
    * `WatchRequest.cursor`, and the initial state continues without `reset`. A response with `reset` voids earlier ones.
-   * If the initial state cannot continue, it starts over with `reset`. Only a node of 0.7.0 fails with COMPACTED
-   * instead; the caller then watches again with `initial` and no cursor.
+   * If the initial state cannot continue, it starts over with `reset`.
    *
    * @generated from field: string resume = 13;
    */
@@ -1216,8 +1359,8 @@ export type WatchResponse = Message<"norikv.v1.WatchResponse"> & {
 
   /**
    * Transactions arrive whole: after each response with a cursor, the caller has all or none of a transaction's watched
-   * changes. Set if all watched keys are in one Raft group. Otherwise it needs feature level 15, and no `partial`.
-   * A transaction can still arrive in parts if it began before that level, before a watch without `initial` started,
+   * changes. Set if all watched keys are in one Raft group. Otherwise it needs a watch without `partial`.
+   * A transaction can still arrive in parts if it began before feature level 15, before a watch without `initial` started,
    * or before the watch resumed from a cursor whose response lacked this flag.
    *
    * @generated from field: bool whole = 14;
@@ -1230,7 +1373,7 @@ export type WatchResponse = Message<"norikv.v1.WatchResponse"> & {
  * Use `create(WatchResponseSchema)` to create a new message.
  */
 export const WatchResponseSchema: GenMessage<WatchResponse> = /*@__PURE__*/
-  messageDesc(file_norikv_v1_kv, 22);
+  messageDesc(file_norikv_v1_kv, 23);
 
 /**
  * Many operations, encoded as columns. Row i is operation `first_id + i`. An empty column means the default in every
@@ -1250,8 +1393,8 @@ export type OperationFrame = Message<"norikv.v1.OperationFrame"> & {
   firstId: number;
 
   /**
-   * One byte per row: 1 get, 2 put, 3 delete, 4 scan, 5 transaction with writes, 6 read-only transaction. Kinds 2, 3
-   * and 5 are write rows. A node whose ClusterView has `protocol_revision` 0 rejects a frame with kinds 5 or 6.
+   * One byte per row: 1 get, 2 put, 3 delete, 4 scan, 5 transaction that writes, 6 read-only transaction, 7 put that
+   * keeps the TTL, 8 put with an absolute expiry. Kinds 2, 7 and 8 are put rows. They and kinds 3 and 5 are write rows.
    *
    * @generated from field: bytes kinds = 2;
    */
@@ -1314,7 +1457,8 @@ export type OperationFrame = Message<"norikv.v1.OperationFrame"> & {
   agesMs: number[];
 
   /**
-   * Sparse: rows with a time to live, and their TTLs in milliseconds. 0 means no expiry.
+   * Sparse: rows with a time to live, and their TTLs in milliseconds. 0 means no expiry. Every row of kind 8 is
+   * listed, with its expiry as in TxnWrite.
    *
    * @generated from field: repeated uint32 ttl_rows = 11;
    */
@@ -1350,8 +1494,10 @@ export type OperationFrame = Message<"norikv.v1.OperationFrame"> & {
   ifVersionIndexes: number[];
 
   /**
-   * Sparse: atomic batches of write rows, as first row and row count, ascending and without overlap. All keys of a
-   * batch must be in one shard. If one row fails, all rows of the batch fail with the same error.
+   * Sparse: atomic batches of write rows, as first row and row count, ascending and without overlap. If one row
+   * fails, all rows of the batch fail with the same error. The last write of a key counts, and conditions refer to the
+   * state before the batch. A batch with several hash tags, or with rows of kind 7 or 8, runs as a transaction, and so
+   * has up to 1,000 writes and conditions. The leader of its highest shard serves it without forwarding.
    *
    * @generated from field: repeated uint32 atomic_starts = 17;
    */
@@ -1409,7 +1555,7 @@ export type OperationFrame = Message<"norikv.v1.OperationFrame"> & {
  * Use `create(OperationFrameSchema)` to create a new message.
  */
 export const OperationFrameSchema: GenMessage<OperationFrame> = /*@__PURE__*/
-  messageDesc(file_norikv_v1_kv, 23);
+  messageDesc(file_norikv_v1_kv, 24);
 
 /**
  * Results in any order, encoded as columns. Row i is the result of operation `ids[i]`.
@@ -1510,7 +1656,7 @@ export type ResultFrame = Message<"norikv.v1.ResultFrame"> & {
  * Use `create(ResultFrameSchema)` to create a new message.
  */
 export const ResultFrameSchema: GenMessage<ResultFrame> = /*@__PURE__*/
-  messageDesc(file_norikv_v1_kv, 24);
+  messageDesc(file_norikv_v1_kv, 25);
 
 /**
  * @generated from enum norikv.v1.ViewKind
@@ -1543,6 +1689,36 @@ export enum ViewKind {
  */
 export const ViewKindSchema: GenEnum<ViewKind> = /*@__PURE__*/
   enumDesc(file_norikv_v1_kv, 0);
+
+/**
+ * @generated from enum norikv.v1.GetMany
+ */
+export enum GetMany {
+  /**
+   * @generated from enum value: GET_MANY_UNSPECIFIED = 0;
+   */
+  UNSPECIFIED = 0,
+
+  /**
+   * The view stays open, because more keys follow or the caller has opened it.
+   *
+   * @generated from enum value: GET_MANY_KEEP = 1;
+   */
+  KEEP = 1,
+
+  /**
+   * These are the last keys. The node closes the snapshot with the response that has all their results.
+   *
+   * @generated from enum value: GET_MANY_LAST = 2;
+   */
+  LAST = 2,
+}
+
+/**
+ * Describes the enum norikv.v1.GetMany.
+ */
+export const GetManySchema: GenEnum<GetMany> = /*@__PURE__*/
+  enumDesc(file_norikv_v1_kv, 1);
 
 /**
  * What a node can serve without forwarding. It is a hint for routing: a node accepts every request in every role.
@@ -1583,7 +1759,7 @@ export enum NodeRole {
  * Describes the enum norikv.v1.NodeRole.
  */
 export const NodeRoleSchema: GenEnum<NodeRole> = /*@__PURE__*/
-  enumDesc(file_norikv_v1_kv, 1);
+  enumDesc(file_norikv_v1_kv, 2);
 
 /**
  * The key-value service. Keys are 1 to 1024 bytes, values up to 1 MiB, requests up to 2 MiB.

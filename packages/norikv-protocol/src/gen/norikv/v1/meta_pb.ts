@@ -144,8 +144,8 @@ export type ClusterView = Message<"norikv.v1.ClusterView"> & {
   shardReplicas: number[];
 
   /**
-   * What the sending node understands. From 1 on: transactions and watch. From 2 on: expiry events, puts that keep
-   * the expiry, and lock queues. From 3 on: views. From 4 on: it serves beside no member before 0.7.0.
+   * What the sending node understands. This file describes revision 5. A client refuses a node with a lower one,
+   * which would ignore fields of its requests.
    *
    * @generated from field: uint32 protocol_revision = 12;
    */

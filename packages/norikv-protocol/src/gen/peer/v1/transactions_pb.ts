@@ -10,7 +10,61 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file peer/v1/transactions.proto.
  */
 export const file_peer_v1_transactions: GenFile = /*@__PURE__*/
-  fileDesc("ChpwZWVyL3YxL3RyYW5zYWN0aW9ucy5wcm90bxIHcGVlci52MSI2CgdBdHRlbXB0EgwKBGhvbWUYASABKA0SDAoEdGVybRgCIAEoBBIPCgdjb3VudGVyGAMgASgEIpoBCg5QcmVwYXJlUmVxdWVzdBINCgVncm91cBgBIAEoDRIhCgdhdHRlbXB0GAIgASgLMhAucGVlci52MS5BdHRlbXB0EgsKA3R4bhgDIAEoDBIQCghtYXlfd2FpdBgEIAEoCBISCgp0aW1lb3V0X21zGAUgASgNEhMKC2hvbGRzX2xvY2tzGAYgASgIEg4KBmhvbGRlchgHIAEoCSKSAQoPUHJlcGFyZVJlc3BvbnNlEg8KB2lzX2J1c3kYASABKAgSDAoEdGVybRgCIAEoBBINCgVpbmRleBgDIAEoBBIPCgd2ZXJkaWN0GAQgASgMEhIKCnNpemVfYnl0ZXMYBSABKA0SGgoNZXhwaXJlc19hdF9tcxgGIAEoBEgAiAEBQhAKDl9leHBpcmVzX2F0X21zImcKClJlc29sdXRpb24SIQoHYXR0ZW1wdBgBIAEoCzIQLnBlZXIudjEuQXR0ZW1wdBINCgVpbmRleBgCIAEoBBIPCgdjb21taXRzGAMgASgIEhYKDmRlY2lzaW9uX2luZGV4GAQgASgEIkkKDlJlc29sdmVSZXF1ZXN0Eg0KBWdyb3VwGAEgASgNEigKC3Jlc29sdXRpb25zGAIgAygLMhMucGVlci52MS5SZXNvbHV0aW9uIhEKD1Jlc29sdmVSZXNwb25zZSI/ChRSZXNvbHZlR3JvdXBzUmVxdWVzdBInCgZncm91cHMYASADKAsyFy5wZWVyLnYxLlJlc29sdmVSZXF1ZXN0IigKFVJlc29sdmVHcm91cHNSZXNwb25zZRIPCgdhcHBsaWVkGAEgAygIIkoKB0lucXVpcnkSIQoHYXR0ZW1wdBgBIAEoCzIQLnBlZXIudjEuQXR0ZW1wdBINCgVncm91cBgCIAEoDRINCgVpbmRleBgDIAEoBCJDCg5JbnF1aXJlUmVxdWVzdBIMCgRob21lGAEgASgNEiMKCWlucXVpcmllcxgCIAMoCzIQLnBlZXIudjEuSW5xdWlyeSJfCg9JbnF1aXJlUmVzcG9uc2USJAoJZGVjaXNpb25zGAEgAygOMhEucGVlci52MS5EZWNpc2lvbhIMCgR0ZXJtGAIgASgEEhgKEGRlY2lzaW9uX2luZGV4ZXMYAyADKAQiGgoYTGlzdENvbnRlbmRlZEtleXNSZXF1ZXN0IkwKDENvbnRlbmRlZEtleRINCgVncm91cBgBIAEoDRILCgNrZXkYAiABKAwSDwoHd2FpdGVycxgDIAEoDRIPCgd3YWl0X21zGAQgASgNIkAKGUxpc3RDb250ZW5kZWRLZXlzUmVzcG9uc2USIwoEa2V5cxgBIAMoCzIVLnBlZXIudjEuQ29udGVuZGVkS2V5Kk0KCERlY2lzaW9uEhgKFERFQ0lTSU9OX1VOU1BFQ0lGSUVEEAASEwoPREVDSVNJT05fQ09NTUlUEAESEgoOREVDSVNJT05fQUJPUlQQAjL0AgoMVHJhbnNhY3Rpb25zEjwKB1ByZXBhcmUSFy5wZWVyLnYxLlByZXBhcmVSZXF1ZXN0GhgucGVlci52MS5QcmVwYXJlUmVzcG9uc2USPAoHUmVzb2x2ZRIXLnBlZXIudjEuUmVzb2x2ZVJlcXVlc3QaGC5wZWVyLnYxLlJlc29sdmVSZXNwb25zZRJOCg1SZXNvbHZlR3JvdXBzEh0ucGVlci52MS5SZXNvbHZlR3JvdXBzUmVxdWVzdBoeLnBlZXIudjEuUmVzb2x2ZUdyb3Vwc1Jlc3BvbnNlEjwKB0lucXVpcmUSFy5wZWVyLnYxLklucXVpcmVSZXF1ZXN0GhgucGVlci52MS5JbnF1aXJlUmVzcG9uc2USWgoRTGlzdENvbnRlbmRlZEtleXMSIS5wZWVyLnYxLkxpc3RDb250ZW5kZWRLZXlzUmVxdWVzdBoiLnBlZXIudjEuTGlzdENvbnRlbmRlZEtleXNSZXNwb25zZWIGcHJvdG8z");
+  fileDesc("ChpwZWVyL3YxL3RyYW5zYWN0aW9ucy5wcm90bxIHcGVlci52MSJmChJSZWNvcmRSYW5nZVJlcXVlc3QSDQoFZ3JvdXAYASABKA0SDQoFc3RhcnQYAiABKAwSCwoDZW5kGAMgASgMEhEKCWNsaWVudF9pZBgEIAEoCRISCgp0aW1lb3V0X21zGAUgASgNIhUKE1JlY29yZFJhbmdlUmVzcG9uc2UiNgoHQXR0ZW1wdBIMCgRob21lGAEgASgNEgwKBHRlcm0YAiABKAQSDwoHY291bnRlchgDIAEoBCKaAQoOUHJlcGFyZVJlcXVlc3QSDQoFZ3JvdXAYASABKA0SIQoHYXR0ZW1wdBgCIAEoCzIQLnBlZXIudjEuQXR0ZW1wdBILCgN0eG4YAyABKAwSEAoIbWF5X3dhaXQYBCABKAgSEgoKdGltZW91dF9tcxgFIAEoDRITCgtob2xkc19sb2NrcxgGIAEoCBIOCgZob2xkZXIYByABKAkikgEKD1ByZXBhcmVSZXNwb25zZRIPCgdpc19idXN5GAEgASgIEgwKBHRlcm0YAiABKAQSDQoFaW5kZXgYAyABKAQSDwoHdmVyZGljdBgEIAEoDBISCgpzaXplX2J5dGVzGAUgASgNEhoKDWV4cGlyZXNfYXRfbXMYBiABKARIAIgBAUIQCg5fZXhwaXJlc19hdF9tcyJnCgpSZXNvbHV0aW9uEiEKB2F0dGVtcHQYASABKAsyEC5wZWVyLnYxLkF0dGVtcHQSDQoFaW5kZXgYAiABKAQSDwoHY29tbWl0cxgDIAEoCBIWCg5kZWNpc2lvbl9pbmRleBgEIAEoBCJJCg5SZXNvbHZlUmVxdWVzdBINCgVncm91cBgBIAEoDRIoCgtyZXNvbHV0aW9ucxgCIAMoCzITLnBlZXIudjEuUmVzb2x1dGlvbiIRCg9SZXNvbHZlUmVzcG9uc2UiPwoUUmVzb2x2ZUdyb3Vwc1JlcXVlc3QSJwoGZ3JvdXBzGAEgAygLMhcucGVlci52MS5SZXNvbHZlUmVxdWVzdCIoChVSZXNvbHZlR3JvdXBzUmVzcG9uc2USDwoHYXBwbGllZBgBIAMoCCJKCgdJbnF1aXJ5EiEKB2F0dGVtcHQYASABKAsyEC5wZWVyLnYxLkF0dGVtcHQSDQoFZ3JvdXAYAiABKA0SDQoFaW5kZXgYAyABKAQiQwoOSW5xdWlyZVJlcXVlc3QSDAoEaG9tZRgBIAEoDRIjCglpbnF1aXJpZXMYAiADKAsyEC5wZWVyLnYxLklucXVpcnkiXwoPSW5xdWlyZVJlc3BvbnNlEiQKCWRlY2lzaW9ucxgBIAMoDjIRLnBlZXIudjEuRGVjaXNpb24SDAoEdGVybRgCIAEoBBIYChBkZWNpc2lvbl9pbmRleGVzGAMgAygEIhoKGExpc3RDb250ZW5kZWRLZXlzUmVxdWVzdCJMCgxDb250ZW5kZWRLZXkSDQoFZ3JvdXAYASABKA0SCwoDa2V5GAIgASgMEg8KB3dhaXRlcnMYAyABKA0SDwoHd2FpdF9tcxgEIAEoDSJAChlMaXN0Q29udGVuZGVkS2V5c1Jlc3BvbnNlEiMKBGtleXMYASADKAsyFS5wZWVyLnYxLkNvbnRlbmRlZEtleSpNCghEZWNpc2lvbhIYChRERUNJU0lPTl9VTlNQRUNJRklFRBAAEhMKD0RFQ0lTSU9OX0NPTU1JVBABEhIKDkRFQ0lTSU9OX0FCT1JUEAIyvgMKDFRyYW5zYWN0aW9ucxI8CgdQcmVwYXJlEhcucGVlci52MS5QcmVwYXJlUmVxdWVzdBoYLnBlZXIudjEuUHJlcGFyZVJlc3BvbnNlEjwKB1Jlc29sdmUSFy5wZWVyLnYxLlJlc29sdmVSZXF1ZXN0GhgucGVlci52MS5SZXNvbHZlUmVzcG9uc2USTgoNUmVzb2x2ZUdyb3VwcxIdLnBlZXIudjEuUmVzb2x2ZUdyb3Vwc1JlcXVlc3QaHi5wZWVyLnYxLlJlc29sdmVHcm91cHNSZXNwb25zZRI8CgdJbnF1aXJlEhcucGVlci52MS5JbnF1aXJlUmVxdWVzdBoYLnBlZXIudjEuSW5xdWlyZVJlc3BvbnNlEloKEUxpc3RDb250ZW5kZWRLZXlzEiEucGVlci52MS5MaXN0Q29udGVuZGVkS2V5c1JlcXVlc3QaIi5wZWVyLnYxLkxpc3RDb250ZW5kZWRLZXlzUmVzcG9uc2USSAoLUmVjb3JkUmFuZ2USGy5wZWVyLnYxLlJlY29yZFJhbmdlUmVxdWVzdBocLnBlZXIudjEuUmVjb3JkUmFuZ2VSZXNwb25zZWIGcHJvdG8z");
+
+/**
+ * @generated from message peer.v1.RecordRangeRequest
+ */
+export type RecordRangeRequest = Message<"peer.v1.RecordRangeRequest"> & {
+  /**
+   * @generated from field: uint32 group = 1;
+   */
+  group: number;
+
+  /**
+   * As in norikv.v1.KeyRange.
+   *
+   * @generated from field: bytes start = 2;
+   */
+  start: Uint8Array;
+
+  /**
+   * @generated from field: bytes end = 3;
+   */
+  end: Uint8Array;
+
+  /**
+   * The client that deletes the range, as 32 hex digits. Empty: none is known.
+   *
+   * @generated from field: string client_id = 4;
+   */
+  clientId: string;
+
+  /**
+   * @generated from field: uint32 timeout_ms = 5;
+   */
+  timeoutMs: number;
+};
+
+/**
+ * Describes the message peer.v1.RecordRangeRequest.
+ * Use `create(RecordRangeRequestSchema)` to create a new message.
+ */
+export const RecordRangeRequestSchema: GenMessage<RecordRangeRequest> = /*@__PURE__*/
+  messageDesc(file_peer_v1_transactions, 0);
+
+/**
+ * @generated from message peer.v1.RecordRangeResponse
+ */
+export type RecordRangeResponse = Message<"peer.v1.RecordRangeResponse"> & {
+};
+
+/**
+ * Describes the message peer.v1.RecordRangeResponse.
+ * Use `create(RecordRangeResponseSchema)` to create a new message.
+ */
+export const RecordRangeResponseSchema: GenMessage<RecordRangeResponse> = /*@__PURE__*/
+  messageDesc(file_peer_v1_transactions, 1);
 
 /**
  * @generated from message peer.v1.Attempt
@@ -37,7 +91,7 @@ export type Attempt = Message<"peer.v1.Attempt"> & {
  * Use `create(AttemptSchema)` to create a new message.
  */
 export const AttemptSchema: GenMessage<Attempt> = /*@__PURE__*/
-  messageDesc(file_peer_v1_transactions, 0);
+  messageDesc(file_peer_v1_transactions, 2);
 
 /**
  * @generated from message peer.v1.PrepareRequest
@@ -92,7 +146,7 @@ export type PrepareRequest = Message<"peer.v1.PrepareRequest"> & {
  * Use `create(PrepareRequestSchema)` to create a new message.
  */
 export const PrepareRequestSchema: GenMessage<PrepareRequest> = /*@__PURE__*/
-  messageDesc(file_peer_v1_transactions, 1);
+  messageDesc(file_peer_v1_transactions, 3);
 
 /**
  * @generated from message peer.v1.PrepareResponse
@@ -144,7 +198,7 @@ export type PrepareResponse = Message<"peer.v1.PrepareResponse"> & {
  * Use `create(PrepareResponseSchema)` to create a new message.
  */
 export const PrepareResponseSchema: GenMessage<PrepareResponse> = /*@__PURE__*/
-  messageDesc(file_peer_v1_transactions, 2);
+  messageDesc(file_peer_v1_transactions, 4);
 
 /**
  * @generated from message peer.v1.Resolution
@@ -180,7 +234,7 @@ export type Resolution = Message<"peer.v1.Resolution"> & {
  * Use `create(ResolutionSchema)` to create a new message.
  */
 export const ResolutionSchema: GenMessage<Resolution> = /*@__PURE__*/
-  messageDesc(file_peer_v1_transactions, 3);
+  messageDesc(file_peer_v1_transactions, 5);
 
 /**
  * @generated from message peer.v1.ResolveRequest
@@ -202,7 +256,7 @@ export type ResolveRequest = Message<"peer.v1.ResolveRequest"> & {
  * Use `create(ResolveRequestSchema)` to create a new message.
  */
 export const ResolveRequestSchema: GenMessage<ResolveRequest> = /*@__PURE__*/
-  messageDesc(file_peer_v1_transactions, 4);
+  messageDesc(file_peer_v1_transactions, 6);
 
 /**
  * @generated from message peer.v1.ResolveResponse
@@ -215,7 +269,7 @@ export type ResolveResponse = Message<"peer.v1.ResolveResponse"> & {
  * Use `create(ResolveResponseSchema)` to create a new message.
  */
 export const ResolveResponseSchema: GenMessage<ResolveResponse> = /*@__PURE__*/
-  messageDesc(file_peer_v1_transactions, 5);
+  messageDesc(file_peer_v1_transactions, 7);
 
 /**
  * @generated from message peer.v1.ResolveGroupsRequest
@@ -232,7 +286,7 @@ export type ResolveGroupsRequest = Message<"peer.v1.ResolveGroupsRequest"> & {
  * Use `create(ResolveGroupsRequestSchema)` to create a new message.
  */
 export const ResolveGroupsRequestSchema: GenMessage<ResolveGroupsRequest> = /*@__PURE__*/
-  messageDesc(file_peer_v1_transactions, 6);
+  messageDesc(file_peer_v1_transactions, 8);
 
 /**
  * @generated from message peer.v1.ResolveGroupsResponse
@@ -251,7 +305,7 @@ export type ResolveGroupsResponse = Message<"peer.v1.ResolveGroupsResponse"> & {
  * Use `create(ResolveGroupsResponseSchema)` to create a new message.
  */
 export const ResolveGroupsResponseSchema: GenMessage<ResolveGroupsResponse> = /*@__PURE__*/
-  messageDesc(file_peer_v1_transactions, 7);
+  messageDesc(file_peer_v1_transactions, 9);
 
 /**
  * @generated from message peer.v1.Inquiry
@@ -280,7 +334,7 @@ export type Inquiry = Message<"peer.v1.Inquiry"> & {
  * Use `create(InquirySchema)` to create a new message.
  */
 export const InquirySchema: GenMessage<Inquiry> = /*@__PURE__*/
-  messageDesc(file_peer_v1_transactions, 8);
+  messageDesc(file_peer_v1_transactions, 10);
 
 /**
  * @generated from message peer.v1.InquireRequest
@@ -302,7 +356,7 @@ export type InquireRequest = Message<"peer.v1.InquireRequest"> & {
  * Use `create(InquireRequestSchema)` to create a new message.
  */
 export const InquireRequestSchema: GenMessage<InquireRequest> = /*@__PURE__*/
-  messageDesc(file_peer_v1_transactions, 9);
+  messageDesc(file_peer_v1_transactions, 11);
 
 /**
  * @generated from message peer.v1.InquireResponse
@@ -335,7 +389,7 @@ export type InquireResponse = Message<"peer.v1.InquireResponse"> & {
  * Use `create(InquireResponseSchema)` to create a new message.
  */
 export const InquireResponseSchema: GenMessage<InquireResponse> = /*@__PURE__*/
-  messageDesc(file_peer_v1_transactions, 10);
+  messageDesc(file_peer_v1_transactions, 12);
 
 /**
  * @generated from message peer.v1.ListContendedKeysRequest
@@ -348,7 +402,7 @@ export type ListContendedKeysRequest = Message<"peer.v1.ListContendedKeysRequest
  * Use `create(ListContendedKeysRequestSchema)` to create a new message.
  */
 export const ListContendedKeysRequestSchema: GenMessage<ListContendedKeysRequest> = /*@__PURE__*/
-  messageDesc(file_peer_v1_transactions, 11);
+  messageDesc(file_peer_v1_transactions, 13);
 
 /**
  * @generated from message peer.v1.ContendedKey
@@ -382,7 +436,7 @@ export type ContendedKey = Message<"peer.v1.ContendedKey"> & {
  * Use `create(ContendedKeySchema)` to create a new message.
  */
 export const ContendedKeySchema: GenMessage<ContendedKey> = /*@__PURE__*/
-  messageDesc(file_peer_v1_transactions, 12);
+  messageDesc(file_peer_v1_transactions, 14);
 
 /**
  * @generated from message peer.v1.ListContendedKeysResponse
@@ -401,7 +455,7 @@ export type ListContendedKeysResponse = Message<"peer.v1.ListContendedKeysRespon
  * Use `create(ListContendedKeysResponseSchema)` to create a new message.
  */
 export const ListContendedKeysResponseSchema: GenMessage<ListContendedKeysResponse> = /*@__PURE__*/
-  messageDesc(file_peer_v1_transactions, 13);
+  messageDesc(file_peer_v1_transactions, 15);
 
 /**
  * @generated from enum peer.v1.Decision
@@ -487,6 +541,16 @@ export const Transactions: GenService<{
     methodKind: "unary";
     input: typeof ListContendedKeysRequestSchema;
     output: typeof ListContendedKeysResponseSchema;
+  },
+  /**
+   * Appends a range record to a group's log, and responds once that is applied. Safe to repeat. Needs feature level 16.
+   *
+   * @generated from rpc peer.v1.Transactions.RecordRange
+   */
+  recordRange: {
+    methodKind: "unary";
+    input: typeof RecordRangeRequestSchema;
+    output: typeof RecordRangeResponseSchema;
   },
 }> = /*@__PURE__*/
   serviceDesc(file_peer_v1_transactions, 0);

@@ -138,8 +138,8 @@ export const CONFIRMATION_MUTANTS: readonly DirectedMutant[] = [
     patch('adapters/peer/start-quarantine', '=> !this.#isActive &&', '=> (isResponse || !this.#isActive) &&'),
   ),
   directed(
-    'confirmation-sent-to-an-older-release',
-    confirmations('while a voter has an older release'),
+    'confirmation-sent-without-a-revision',
+    confirmations('whose transport has stated a revision'),
     'A leader sends confirmation requests to a node that rejects them.',
     raft('multi/multi-raft', 'setRevision(peer, revision)', 'setRevision(peer, revision === 0 ? 1 : revision)'),
   ),

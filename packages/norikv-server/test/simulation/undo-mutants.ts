@@ -20,4 +20,10 @@ export const UNDO_MUTANTS: readonly DirectedMutant[] = [
     'The plan does not report that a gap may hide a part of an undo.',
     patch('backup/undo/selection', 'this.#changedInGaps.push(damage.txn);', ';'),
   ),
+  directed(
+    'undo-ignores-range-records',
+    testsOf('backup/history/history.integration')('a range record deletes'),
+    'The plan restores a key whose range was deleted later.',
+    patch('backup/history/history', 'if (this.#deletesAbsentKey(event)) this.add(event, range);', ''),
+  ),
 ];

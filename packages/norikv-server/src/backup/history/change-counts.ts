@@ -21,10 +21,11 @@ export const effectOf = ({ kind, before }: KeyChange): Effect => {
 };
 
 /** The client ID, `none` for a request without one, or `unknown` in a gap. */
-export const clientOf = ({ origin, isInGap }: KeyChange): string => (isInGap ? 'unknown' : origin.clientId || 'none');
+export const clientOf = ({ origin, isInGap }: Pick<KeyChange, 'origin' | 'isInGap'>): string =>
+  isInGap ? 'unknown' : origin.clientId || 'none';
 
 /** Whether a change is, or in a gap may be, in the period and by one of the clients. @param clients empty: all */
-export const mayBeSelected = (change: KeyChange, clients: readonly string[]): boolean =>
+export const mayBeSelected = (change: Pick<KeyChange, 'origin' | 'isInGap'>, clients: readonly string[]): boolean =>
   (change.origin.phase === 'within' || change.origin.phase === 'across') &&
   (clients.length === 0 || change.isInGap || clients.some((start) => clientOf(change).startsWith(start)));
 

@@ -2,10 +2,12 @@ import { loadKeyHasher } from 'norikv-protocol';
 import { Router } from '../../core/requests/router.js';
 import { live } from '../../core/state-machine/txn-evaluation.js';
 import type { GroupId } from '../../domain/cluster/groups.js';
+import { NO_VALUE } from '../../domain/kv/read.js';
 import type { Backup } from '../repository/backup.js';
 import { type Archive, findSegments, timeOf } from './archive.js';
 import { ArchiveReplay, type Gap, rolledBack } from './archive-replay.js';
 import { type EventContext, type KeyEvent, type KeyState, NO_CONTEXT, type Origin } from './key-event.js';
+import type { RangeFinder } from './logged-ranges.js';
 import { type ReportedChange, writeOfChange } from './request-writes.js';
 import type { ScratchSpace } from './scratch-space.js';
 import { isUndo } from './undo-mark.js';
@@ -40,6 +42,8 @@ const FROM_CLUSTER: EventContext = {
   source: 'cluster',
   replay: Number.MAX_SAFE_INTEGER,
 };
+
+const DELETE: KeyEvent = { kind: 'delete', value: NO_VALUE, term: 0, index: 0, expiresAtMs: 0, lock: 'no' };
 
 const UNDECIDED: Origin = { ...NO_CONTEXT, phase: 'after' };
 
@@ -92,7 +96,7 @@ export class History {
     if (unsplit !== undefined) throw rolledBack(unsplit);
     const { backup: first } = await archive.read(archive.backups[0]!.id);
     const start = typeof period.since !== 'number' || first.timeMs < period.since ? first : undefined;
-    const recorder = new WriteRecorder(options, scratch, await scratch.newSort());
+    const recorder = new WriteRecorder(options, scratch, await scratch.newSort(), await scratch.newSort());
     const onRead = (doneBytes: number, totalBytes: number): void => onProgress?.('replay', doneBytes / totalBytes);
     const replay = new ArchiveReplay({ archive, period, start, recorder, scratch, onRead });
     const router = new Router(await loadKeyHasher(), segments.at(-1)!.backup.groupOfShard);
@@ -129,10 +133,14 @@ export class History {
     this.#recorder.add(change.key, writeOfChange(change), FROM_CLUSTER);
   }
 
-  /** Visits the changes in the order of the keys, and each key's in the order in which they were applied. */
-  async forEachChange(visit: (change: KeyChange) => void): Promise<void> {
+  /**
+   * Visits the changes in the order of the keys, and each key's in the order in which they were applied.
+   * @param countsRange selects range deletes. The last of them while a key is absent is visited as its delete.
+   */
+  async forEachChange(visit: (change: KeyChange) => void, countsRange?: (origin: Origin) => boolean): Promise<void> {
     const { scratch, onProgress } = this.#options;
-    const { events, codec, decisions } = this.#recorder;
+    const { events, codec, decisions, ranges } = this.#recorder;
+    const rangesOf = countsRange && ranges.sweep(countsRange, (key) => this.#router.groupOf(key));
     let timeline: KeyTimeline | undefined;
     let current: string | undefined;
     let count = 0;
@@ -143,7 +151,7 @@ export class History {
     await scratch.forEach(events.sorted(), ({ key, text, data }) => {
       if (text !== current) {
         timeline?.end();
-        timeline = new KeyTimeline(key, this.#gapsOf(key), onChange);
+        timeline = new KeyTimeline(key, this.#gapsOf(key), rangesOf?.(key), onChange);
         current = text;
       }
       const event = codec.decode(data);
@@ -160,19 +168,27 @@ export class History {
   }
 }
 
-/** Follows the state of one key through its events and its group's gaps. */
+/** Follows the state of one key through its events, its group's gaps, and the range deletes that cover it. */
 class KeyTimeline {
   readonly #key: Uint8Array;
   readonly #gaps: readonly Gap[];
   readonly #visit: (change: KeyChange) => void;
+  readonly #findRange: RangeFinder | undefined;
   #passedGaps = 0;
+  #passedRanges = 0;
   /** The key's latest state, which may have expired. */
   #state: KeyState | undefined;
   #lockIndex = 0;
   /** The last write was prepared at the cut, so the watch reports it again. */
   #awaitsResolve = false;
 
-  constructor(key: Uint8Array, gaps: readonly Gap[], visit: (change: KeyChange) => void) {
+  constructor(
+    key: Uint8Array,
+    gaps: readonly Gap[],
+    findRange: RangeFinder | undefined,
+    visit: (change: KeyChange) => void,
+  ) {
+    this.#findRange = findRange;
     this.#key = key;
     this.#gaps = gaps;
     this.#visit = visit;
@@ -181,6 +197,7 @@ class KeyTimeline {
   /** @param origin undefined for a part whose decision is unknown */
   add(event: KeyEvent & EventContext, origin: Origin | undefined): void {
     const { kind, source } = event;
+    this.#passRanges(event.ranges);
     if (kind === 'lock') this.#lockIndex = event.index;
     else if (kind === 'state')
       this.#addState(event.index === this.#lockIndex ? { ...event, lock: 'yes' } : event, event.replay);
@@ -213,7 +230,17 @@ class KeyTimeline {
     return kind === 'delete' && liveAt(this.#state, timeMs) === undefined;
   }
 
+  #passRanges(end: number): void {
+    const from = this.#passedRanges;
+    this.#passedRanges = end;
+    const range = end > from ? this.#findRange?.(end) : undefined;
+    if (range === undefined || range.ranges < from) return;
+    const event = { ...range, ...DELETE, ranges: end };
+    if (this.#deletesAbsentKey(event)) this.add(event, range);
+  }
+
   end(): void {
+    this.#passRanges(Number.POSITIVE_INFINITY);
     this.#passGaps(Number.POSITIVE_INFINITY);
   }
 

@@ -42,6 +42,8 @@ export interface EventContext extends Origin {
   readonly source: (typeof SOURCES)[number];
   /** Counts the replays. A gap precedes the events of its replay. */
   readonly replay: number;
+  /** The number of range records before the event. */
+  readonly ranges: number;
   /** Names the part of a transaction over several groups, whose decision has the real origin. Otherwise empty. */
   readonly part: string;
 }
@@ -55,6 +57,7 @@ export const NO_CONTEXT: EventContext = {
   ...NO_UNDO,
   source: 'log',
   replay: 0,
+  ranges: 0,
   part: '',
 };
 
@@ -69,7 +72,7 @@ export class EventCodec {
   }
 
   /** Valid until the next call. */
-  encode(event: KeyEvent, context: EventContext): Uint8Array {
+  encode(event: KeyEvent, context: EventContext, ranges: number): Uint8Array {
     const to = this.#to;
     to.reset();
     to.u8(KINDS.indexOf(event.kind));
@@ -88,6 +91,7 @@ export class EventCodec {
     to.varint(context.setId);
     to.u8(SOURCES.indexOf(context.source));
     to.varint(context.replay);
+    to.varint(ranges);
     if (context.part !== '') writeText(context.part, to);
     return to.view();
   }
@@ -110,6 +114,7 @@ export class EventCodec {
       setId: from.varint(),
       source: SOURCES[from.u8()]!,
       replay: from.varint(),
+      ranges: from.varint(),
       part: from.remaining > 0 ? readText(from) : '',
     };
   }

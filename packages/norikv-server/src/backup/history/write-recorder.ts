@@ -2,7 +2,7 @@ import type { LsmStorage } from '../../adapters/storage/lsm-storage.js';
 import type { ApplyResult, GroupStateMachine } from '../../core/state-machine/group-state-machine.js';
 import type { Outcome } from '../../domain/dedup/outcome.js';
 import { isAssignedId } from '../../domain/kv/assigned-id.js';
-import type { Command } from '../../domain/kv/command.js';
+import type { Command, RangeRecord } from '../../domain/kv/command.js';
 import { nameOf } from '../../domain/txn/step.js';
 import type { PreparedPart } from '../../domain/txn/txn-table.js';
 import type { Backup } from '../repository/backup.js';
@@ -11,6 +11,7 @@ import { type Period, phaseOf } from './archive.js';
 import { Decisions, partName } from './decisions.js';
 import type { ExternalSort } from './external-sort.js';
 import { EventCodec, type EventContext, type KeyEvent, NO_CONTEXT } from './key-event.js';
+import { LoggedRanges, ONLY_GROUP } from './logged-ranges.js';
 import { guessLock, type KeyWrite, writeOfChange, writesOfRequest } from './request-writes.js';
 import type { ScratchSpace } from './scratch-space.js';
 import { markOf, NO_UNDO, type UndoMark } from './undo-mark.js';
@@ -35,6 +36,7 @@ export interface GroupPass {
 /** Turns the entries of a replay into the events of the selected keys. */
 export class WriteRecorder {
   readonly events: ExternalSort;
+  readonly ranges: LoggedRanges;
   readonly codec: EventCodec;
   readonly decisions: Decisions;
   /** Whether a transaction over several groups, or an undo in several requests, has written a selected key. */
@@ -51,8 +53,9 @@ export class WriteRecorder {
   /** Each part's writes as its prepare request has them, in more detail than `PreparedPart.writes`. */
   readonly #preparedWrites = new WeakMap<PreparedPart, readonly KeyWrite[]>();
 
-  constructor(query: HistoryQuery, scratch: ScratchSpace, events: ExternalSort) {
+  constructor(query: HistoryQuery, scratch: ScratchSpace, events: ExternalSort, bounds: ExternalSort) {
     this.events = events;
+    this.ranges = new LoggedRanges(bounds);
     this.codec = new EventCodec(query.hasValues);
     this.decisions = new Decisions(scratch);
     this.#query = query;
@@ -61,7 +64,7 @@ export class WriteRecorder {
 
   add(key: Uint8Array, event: KeyEvent, context: EventContext): void {
     if (!this.#selects(key)) return;
-    this.events.add(key, this.codec.encode(event, context));
+    this.events.add(key, this.codec.encode(event, context, this.ranges.count));
     this.hasParts ||= context.part !== '' || context.setId !== 0;
   }
 
@@ -100,7 +103,10 @@ export class WriteRecorder {
     const resolved = resolvedParts(machine, commands);
     return (results) => {
       for (const [at, result] of results.entries()) {
-        if (typeof result === 'string' || result instanceof Error || retried[at] !== undefined) continue;
+        const { range } = commands[at]!;
+        if (range !== undefined) this.#addRange(pass, machine, range);
+        if (range !== undefined || typeof result === 'string' || result instanceof Error || retried[at] !== undefined)
+          continue;
         if (result.status === 'done' ? result.index === machine.index : result.verdict?.ok) {
           this.#addRequest(pass, machine, commands[at]!, result);
         }
@@ -124,6 +130,12 @@ export class WriteRecorder {
     for (const write of writes) this.add(write.key, write, context);
   }
 
+  #addRange(pass: GroupPass, machine: GroupStateMachine, { clientId, ...range }: RangeRecord): void {
+    if (machine.index <= pass.afterIndex) return;
+    const context = this.#contextOf(pass, machine, isAssignedId(clientId) ? '' : clientId, NO_UNDO, [], false);
+    this.ranges.add(range, { ...context, group: pass.backup.groupCount === 1 ? ONLY_GROUP : machine.group });
+  }
+
   #addRequest(pass: GroupPass, machine: GroupStateMachine, command: Command, outcome: Outcome): void {
     const { step, txn, identity } = command;
     const isRecorded = machine.index > pass.afterIndex;
@@ -144,7 +156,8 @@ export class WriteRecorder {
     if (mark.undo === 'last') this.finishedSets.add(mark.setId);
     if (mark.setId !== 0 && writes.some(({ key }) => !this.#selects(key))) this.#setsOutside.add(mark.setId);
     if (record === undefined && !writes.some(({ key }) => this.#selects(key))) return;
-    const isTxn = mark.undo !== 'separate' && (record !== undefined || writes.length > 1 || mark.setId !== 0);
+    const areUnrelated = mark.undo === 'separate' || txn?.writes[0]?.isOfRange;
+    const isTxn = !areUnrelated && (record !== undefined || writes.length > 1 || mark.setId !== 0);
     let context = this.#contextOf(pass, machine, clientId, mark, writes, isTxn);
     if (record !== undefined) {
       this.decisions.addCommit(record, context);
@@ -167,7 +180,8 @@ export class WriteRecorder {
     const phase = phaseOf(this.#query.period, backup, group, index, timeMs);
     const txn = isTxn && phase === 'within' ? ++this.txnCount : 0;
     const isPartial = writes.some(({ key, isChange }) => isChange && !this.#selects(key));
-    return { timeMs, phase, clientId, txn, isPartial, undo, setId, source: 'log', replay, part: '' };
+    const ranges = this.ranges.count;
+    return { timeMs, phase, clientId, txn, isPartial, undo, setId, source: 'log', replay, ranges, part: '' };
   }
 
   #selects(key: Uint8Array): boolean {

@@ -73,14 +73,15 @@ export class Remainder {
           remainder.tornBefore.set(next.step.txn, next.step.key.slice());
       }
     };
-    await history?.forEachChange((change) => {
+    const visit = (change: KeyChange): void => {
       if (keyText(change.key) !== text) {
         addKeysBefore(keyText(change.key));
         text = keyText(change.key);
         sequel = {};
       }
       if (change.origin.phase === 'after') follow(sequel!, change);
-    });
+    };
+    await history?.forEachChange(visit, ({ phase }) => phase === 'after');
     addKeysBefore();
     // An application has written the new value of a key, which only a later key of that request has shown.
     if (!remainder.#guessed.isDisjointFrom(unapplied))

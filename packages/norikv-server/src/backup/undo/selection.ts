@@ -58,7 +58,10 @@ export class Selection {
   static async of(history: History, scratch: ScratchSpace, choices: UndoChoices): Promise<Selection> {
     const plan = await UndoPlan.open(scratch, history.txnCount);
     const selection = new Selection(plan, history, choices, scratch.environment.clock.now());
-    await history.forEachChange((change) => selection.#addChange(change));
+    await history.forEachChange(
+      (change) => selection.#addChange(change),
+      (origin) => !mayBeSelected({ origin, isInGap: false }, choices.clients),
+    );
     selection.#endKey();
     for (const [id, txn] of selection.#undos) {
       if (!selection.#isWhollySelected.get(id) || history.isSetOutside(id)) plan.sets.mark(txn, 'outside');

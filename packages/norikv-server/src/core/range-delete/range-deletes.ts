@@ -41,10 +41,10 @@ interface Deletion {
 }
 
 /** Deletes the keys, provided that all of them still have their versions. */
-const txnOf = (keys: readonly VersionedKey[]): Txn => ({
+const txnOf = (keys: readonly VersionedKey[], isOfRange: boolean): Txn => ({
   checks: keys.map(({ key, version }) => ({ kind: 'version', key, version })),
   reads: [],
-  writes: keys.map(({ key }) => ({ kind: 'delete', key })),
+  writes: keys.map(({ key }) => ({ kind: 'delete', key, isOfRange })),
 });
 
 /**
@@ -159,8 +159,11 @@ export class RangeDeletes {
 
   /** @throws NodeError */
   async #deleteParts(request: Request, parts: Step['parts']): Promise<Deletion> {
-    const { forwarder } = this.#deps;
-    const settled = await Promise.allSettled(parts.map((keys) => forwarder.txn(new PlainTxn(request, txnOf(keys)))));
+    const { forwarder, featureLevel } = this.#deps;
+    const isOfRange = featureLevel() >= RANGE_RECORDS_LEVEL;
+    const settled = await Promise.allSettled(
+      parts.map((keys) => forwarder.txn(new PlainTxn(request, txnOf(keys, isOfRange)))),
+    );
     const errors = settled.filter((each) => each.status === 'rejected').map(({ reason }) => asNodeError(reason));
     if (errors.length > 0) throw parts.length === 1 ? errors[0] : partlyFailed(errors, parts.length, request);
     let deleted = 0;

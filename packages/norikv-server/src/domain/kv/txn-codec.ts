@@ -18,7 +18,15 @@ import type { Version } from './version.js';
 
 // The positions in these lists are stored, so only append.
 const CHECK_KINDS = ['version', 'absent', 'present'] as const;
-const WRITE_KINDS = ['put', 'delete', 'increment', 'touch', 'put_keep_ttl', 'put_expires_at'] as const;
+const WRITE_KINDS = [
+  'put',
+  'delete',
+  'increment',
+  'touch',
+  'put_keep_ttl',
+  'put_expires_at',
+  'delete_of_range',
+] as const;
 /** A verdict starts with 0 for a success, or with the position of its reason plus one. */
 const REASONS = [
   'check',
@@ -81,6 +89,7 @@ const decodeCheck = (from: ByteReader): TxnCheck => {
 const encodeWrite = (write: TxnWrite, to: ByteWriter): void => {
   const expiresAtMs = absoluteExpiryOf(write);
   if (expiresAtMs !== undefined) to.u8(WRITE_KINDS.indexOf('put_expires_at'));
+  else if (write.isOfRange) to.u8(WRITE_KINDS.indexOf('delete_of_range'));
   else to.u8(WRITE_KINDS.indexOf(keepsTtl(write) ? 'put_keep_ttl' : write.kind));
   to.blob(write.key);
   if (write.kind === 'delete') return;
@@ -99,6 +108,7 @@ const decodeWrite = (from: ByteReader): TxnWrite => {
   const kind = WRITE_KINDS[decodeTag(from, WRITE_KINDS.length - 1, 'kind of a write')]!;
   const key = from.blob();
   if (kind === 'delete') return { kind, key };
+  if (kind === 'delete_of_range') return { kind: 'delete', key, isOfRange: true };
   if (kind === 'put_keep_ttl') return { kind: 'put', key, value: from.blob(), ttlMs: 0, keepTtl: true };
   if (kind === 'put_expires_at') return { kind: 'put', key, expiresAtMs: from.varint(), value: from.blob(), ttlMs: 0 };
   const ttlMs = from.varint();

@@ -8,7 +8,10 @@ import type { Version } from './version.js';
 export type TxnCheck = TxnCheckFields;
 
 /** An increment's bounds are inclusive, and its `ttlMs` applies only if the key is absent. */
-export type TxnWrite = TxnWriteFields;
+export type TxnWrite = TxnWriteFields & {
+  /** Only for a delete, from feature level 16 on: it is one of a range delete, so an undo restores its key on its own. */
+  readonly isOfRange?: boolean;
+};
 
 /** A claim's place in the queue of a lock (docs/locks.md). */
 export interface LockWait extends LockWaitFields {

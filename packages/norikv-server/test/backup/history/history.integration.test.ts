@@ -272,6 +272,26 @@ test('an undecided delete of an absent key counts as a later write (rule 26)', a
   expect(await (await read('b1', 'b2')).plan()).toEqual([`changed ${key}`, 0]);
 });
 
+test('a range record deletes the keys in its range that are absent then, unless it is selected (rule 26)', async () => {
+  const { send, write, backUp, read } = await open();
+  const record = (start: string, end: string, clientId = '') =>
+    send({ identity: undefined, range: { start: bytesOf(start), end: bytesOf(end), clientId } });
+  for (const key of 'abcdefg') await write(key, 'old');
+  backUp();
+  await record('', '');
+  for (const key of 'abcdf') await write(key);
+  await write('e', 'bad');
+  await write('g', 'bad', 10);
+  await record('b', 'c');
+  await record('a', 'e', CLIENT);
+  backUp();
+  await record('d', 'f');
+  await record('g', '');
+  backUp();
+  const lines = [...[...'bdg'].map((key) => `changed ${key}`), ...[...'acef'].map((key) => `restore ${key} old`)];
+  expect(await (await read('b1', 'b2')).plan([CLIENT])).toEqual([...lines, 0]);
+});
+
 test('finds the snapshots among many backups without reading them all', async () => {
   const { source, backUp, archive } = await open(2);
   for (let at = 1; at <= 1000; at++) {

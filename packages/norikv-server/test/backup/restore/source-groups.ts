@@ -78,7 +78,7 @@ export class SourceGroups {
   /** Applies and archives one entry. */
   async write(command: Command, timeMs = this.timeMs, format = formatOf(command)): Promise<ApplyResult> {
     const [first] = command.txn?.writes ?? command.operations;
-    const group = first ? this.router.groupOf(first.key) : command.step.attempt.home;
+    const group = first ? this.router.groupOf(first.key) : (command.step?.attempt.home ?? 1);
     if (!this.machines.has(group)) {
       this.machines.set(group, new GroupStateMachine(group, dedupLimitsFor(this.router.groupCount)));
       this.machines.get(group)!.moveTo(2, 2, CONFIG);

@@ -37,6 +37,11 @@ export class Model {
     this.#requests.push({ isSelected, writes });
   }
 
+  /** A range delete is a request for each key. */
+  deleteRange(keys: readonly string[], isSelected: boolean): void {
+    for (const key of keys) this.apply([{ type: 'delete', key }], isSelected, true);
+  }
+
   /** The keys after an undo. */
   undone(prefix: string, splitsTxns: boolean): Map<string, State> {
     const series = this.#series();

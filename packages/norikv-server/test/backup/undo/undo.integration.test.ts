@@ -48,6 +48,10 @@ class Scenario {
     const { rng } = this;
     for (let i = 0; i < count; i++) {
       const client = rng.chance(0.75) ? bad : good;
+      if (phase !== 'watched' && rng.chance(0.08)) {
+        await this.#deleteRange(client, phase === 'period');
+        continue;
+      }
       const writes = rng
         .shuffle(this.#keys)
         .slice(0, rng.pick([1, 1, 2, 2, 3]))
@@ -70,6 +74,19 @@ class Scenario {
       const writer = isRest ? 'rest' : client === bad ? 'bad' : 'good';
       this.model.apply(writes, phase === 'period' && [writer, 'all'].includes(this.selects), phase !== 'watched');
     }
+  }
+
+  async #deleteRange(client: typeof good, isInPeriod: boolean): Promise<void> {
+    const prefix = `${this.prefix}${this.rng.range(1, 8)}`;
+    const isRest = this.rng.chance(0.3);
+    if (isRest) {
+      const url = `${this.rng.pick(cluster.httpEndpoints)}/kv/?prefix=${encodeURIComponent(prefix)}`;
+      const response = await fetch(url, { method: 'DELETE' });
+      expect(response.status, await response.text()).toBe(200);
+    } else await client.deletePrefix(prefix);
+    const writer = isRest ? 'rest' : client === bad ? 'bad' : 'good';
+    const keys = this.#keys.filter((key) => key.startsWith(prefix));
+    this.model.deleteRange(keys, isInPeriod && [writer, 'all'].includes(this.selects));
   }
 
   #writeOf(key: string): Write {
@@ -131,7 +148,7 @@ describe('random histories', () => {
 describe('directed histories', () => {
   const LARGE = ['interrupted:', 'changed:', 'raced:', 'twice:'];
   const LARGE_KEYS = 600;
-  const DELETED = ['waiting:', 'racing:', 'delete:', 'txn:', 'parts:', 'absent:'];
+  const DELETED = ['waiting:', 'racing:', 'delete:', 'txn:', 'parts:', 'absent:', 'range:', 'planned:'];
 
   beforeAll(async () => {
     for (const key of [...DELETED, 'touched:'].map((prefix) => `${prefix}k`)) await good.put(key, 'old');
@@ -211,6 +228,7 @@ describe('directed histories', () => {
 
   test.each([
     ['delete:', (key) => good.delete(key)],
+    ['range:', () => good.deletePrefix('range:')],
     ['txn:', (key) => good.txn({ checks: [{ key, absent: true }], writes: [{ type: 'delete', key }] })],
     ['parts:', (key) => good.transact(async (tx) => tx.count({ prefix: 'none:' }).then(() => tx.delete(key)))],
   ])('the delete of an absent key just before its restore wins (%s) (rule 26)', async (prefix, remove) => {
@@ -235,6 +253,12 @@ describe('directed histories', () => {
     expect(await apply(interruptAfter(0))).toMatchObject({ left: ['absent:k'] });
   });
 
+  test('an absent key in a range that is deleted after the plan is not written at all (rule 26)', async () => {
+    const { apply } = await planOf('directed', 'planned:');
+    await good.deletePrefix('planned:');
+    expect(await apply(interruptAfter(0))).toMatchObject({ left: ['planned:k'] });
+  });
+
   test('a command stops once another has continued its plan (rule 26)', async () => {
     const first = await planOf('directed', 'twice:');
     await expect(first.apply(interruptAfter(1))).rejects.toThrow('lost');
@@ -242,6 +266,44 @@ describe('directed histories', () => {
     expect(await back.apply()).toMatchObject({ restore: 500, torn: 0, isStored: false });
     await expect(forward.apply()).rejects.toMatchObject({ code: 'UNDO_CONFLICT' });
     expect(await good.count({ prefix: 'twice:' })).toBe(LARGE_KEYS);
+  });
+});
+
+describe('range deletes', () => {
+  const keysOf = (prefix: string, length: number) => Array.from({ length }, (_, at) => `${prefix}${1000 + at}`);
+  const TENANTS = ['shop:ann:', 'shop:bob:'];
+
+  beforeAll(async () => {
+    const all = [...TENANTS, 'resumed:', 'small:'].flatMap((prefix) => keysOf(prefix, 20));
+    await Promise.all([...all, ...keysOf('large:', 1100)].map((key) => good.put(key, 'old')));
+    await backUp('ranges');
+    for (const prefix of [...TENANTS, 'resumed:']) await Promise.all(keysOf(prefix, 10).map((key) => bad.delete(key)));
+    for (const prefix of ['small:', 'large:']) await bad.deletePrefix(prefix);
+    await backUp('ranges');
+    await good.deletePrefix('shop:ann:');
+    await backUp('ranges');
+  });
+
+  test('an undo restores no key of a range that was deleted later (rule 26)', async () => {
+    expect(await (await planOf('ranges', 'shop:')).apply()).toMatchObject({ restore: 10, changed: 10 });
+    expect(await Promise.all(TENANTS.map((prefix) => good.count({ prefix })))).toEqual([0, 20]);
+  });
+
+  test('nor does the repeat of an interrupted one (rule 26)', async () => {
+    await expect((await planOf('ranges', 'resumed:')).apply(interruptAfter(0))).rejects.toThrow('lost');
+    await good.deletePrefix('resumed:');
+    expect(await (await planOf('ranges', 'resumed:')).apply()).toMatchObject({ restore: 0, changed: 10 });
+  });
+
+  test.each([
+    ['small:', 20],
+    ['large:', 1100],
+  ])('a later write of one key does not keep the others of a deleted range (%s) (rule 26)', async (prefix, count) => {
+    await good.put(`${prefix}1007`, 'newer');
+    expect(await (await planOf('ranges', prefix)).apply()).toMatchObject({
+      restore: count - 1,
+      left: [`${prefix}1007`],
+    });
   });
 });
 

@@ -35,6 +35,17 @@ func TestConnectRefusesEndpointsOfDifferentClusters(t *testing.T) {
 	}
 }
 
+func TestANodeOfAnOlderRevisionGetsNoOperation(t *testing.T) {
+	simulate(t, twoNodes, func(w *network) {
+		w.nodes[0].revision.Store(protocolRevision - 1)
+		if served := w.servePuts(w.connect(), 10); served[w.nodes[0]] > 0 {
+			w.Error("the client uses the older node")
+		}
+		w.nodes[1].revision.Store(protocolRevision - 1)
+		wantError(w.T, errorOf(w.tryConnect()), ErrClusterMismatch, "Upgrade the nodes first")
+	})
+}
+
 func TestClusterIDOption(t *testing.T) {
 	simulate(t, []string{successorCluster}, func(w *network) {
 		w.servePuts(w.connect(WithClusterID(" "+strings.ToUpper(successorCluster)+"\r\n")), 1)

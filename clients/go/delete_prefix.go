@@ -1,6 +1,7 @@
 package norikv
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -18,11 +19,12 @@ func AllowEmptyPrefix() DeletePrefixOption { return DeletePrefixOption{allowsEmp
 // DeletePrefix deletes the keys with a prefix, and returns how many it has deleted. It needs a write grant for the
 // whole prefix. The empty prefix is an [ErrInvalidArgument] without [AllowEmptyPrefix].
 //
-// It is not atomic: it scans the keys and deletes them in batches, so a key that is written meanwhile may remain.
-// Watchers see each deletion. If ctx has no deadline, the client's timeout applies to each page and each batch.
+// It deletes exactly the keys that the prefix had at one instant, so a key that is written later stays. Up to 1,000 keys
+// are deleted atomically, and more in steps. Watchers see each deletion. If ctx has no deadline, the client's timeout
+// applies to each step.
 //
-// The count is also valid with an error. With [ErrOutcomeUnknown] it is a lower bound. Call DeletePrefix again to
-// delete the remaining keys.
+// The count is also valid with an error. With [ErrOutcomeUnknown], up to 10,000 more keys may be gone. Call DeletePrefix
+// again to delete the remaining keys.
 func (c *Client) DeletePrefix(ctx context.Context, prefix string, options ...DeletePrefixOption) (int64, error) {
 	if err := c.checkCaller(ctx); err != nil {
 		return 0, err
@@ -55,39 +57,24 @@ func (c *Client) deleteKeys(ctx context.Context, method string, keys Range) (int
 	if err != nil {
 		return 0, err
 	}
-	s.request.KeysOnly, s.request.ForDelete = true, true
-	var deleted int64
-	var failure *Error
-	err = c.scanCurrent(ctx, s, func(page *norikvpb.ScanResponse) bool {
-		var existed int64
-		existed, failure = c.deleteEach(ctx, page.Entries)
-		deleted += existed
-		return failure == nil
-	})
-	if failure != nil {
-		err = failure
+	remove := &norikvpb.DeleteRange{
+		Prefix: s.request.Prefix, Start: s.request.Start, StartExclusive: s.request.StartExclusive, End: s.request.End,
 	}
-	if err != nil {
-		return deleted, afterDeleting(method, deleted, err)
-	}
-	return deleted, nil
-}
-
-// deleteEach waits for all deletes. An unknown outcome outranks other failures, which imply that the count is exact.
-func (c *Client) deleteEach(ctx context.Context, entries []*norikvpb.ScanEntry) (existed int64, failure *Error) {
-	rows := make([]row, len(entries))
-	for i, entry := range entries {
-		rows[i] = row{kind: kindDelete, key: string(entry.Key)}
-	}
-	for _, o := range c.runEach(ctx, rows, operation{}) {
-		switch {
-		case o.failure == nil && o.rows[0].found:
-			existed++
-		case o.failure != nil && (failure == nil || o.failure.Code == ErrOutcomeUnknown):
-			failure = o.failure
+	request := &norikvpb.TxnRequest{DeleteRange: remove}
+	for deleted := int64(0); ; {
+		response := new(norikvpb.TxnResponse)
+		err := c.exchange(ctx, kindTxn, cmp.Or(keys.Prefix, noKey), demands{}, request, response)
+		if err == nil && response.Failure != nil {
+			err = errTxnResponse
+		}
+		if err != nil {
+			return deleted, afterDeleting(method, deleted, err)
+		}
+		deleted, remove.Step = deleted+int64(response.Deleted), response.NextStep
+		if len(remove.Step) == 0 {
+			return deleted, nil
 		}
 	}
-	return existed, failure
 }
 
 // afterDeleting adds the count to the message, for callers that only log the error.

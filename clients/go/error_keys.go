@@ -2,25 +2,17 @@ package norikv
 
 import (
 	"errors"
-	"regexp"
 	"slices"
-	"strconv"
 
 	"github.com/norikv/norikv/clients/go/norikvpb"
 )
-
-var failedWrite = regexp.MustCompile(`\((?:write|operation) (\d+)`)
 
 // withKeys returns the error of a request with its Key set, if it concerns one. keys starts with those of the writes.
 //
 // A node names no key, because its logs must not contain any. It gives the position of the write that has failed.
 func (e *Error) withKeys(keys ...string) *Error {
-	if len(keys) > 1 {
-		if found := failedWrite.FindStringSubmatch(e.Message); found != nil {
-			if at, err := strconv.Atoi(found[1]); err == nil && at < len(keys) {
-				keys = keys[at : at+1]
-			}
-		}
+	if at := e.writeIndex; at != nil && *at < uint32(len(keys)) {
+		keys = keys[*at:][:1]
 	}
 	if len(keys) == 0 || slices.ContainsFunc(keys, func(key string) bool { return key != keys[0] }) {
 		return e
@@ -45,15 +37,17 @@ func keyOf(err error) string {
 }
 
 // namedFailure returns the failure of a get, put, delete or atomic batch with its key.
-func (o *operation) namedFailure() *Error {
+func (o *operation) namedFailure() *Error { return o.failure.withKeys(o.keys()...) }
+
+func (o *operation) keys() []string {
 	keys := make([]string, len(o.rows))
 	for i := range o.rows {
 		keys[i] = o.rows[i].key
 	}
-	return o.failure.withKeys(keys...)
+	return keys
 }
 
-// keysOf returns the keys of a transaction for withKeys, and none for any other request.
+// keysOf returns the keys of a transaction, starting with its writes, and none for any other request.
 func keysOf(request any) (keys []string) {
 	txn, _ := request.(*norikvpb.TxnRequest)
 	for _, write := range txn.GetWrites() {

@@ -77,7 +77,7 @@ const (
 	// ErrUnlocked means that [Lock.Unlock] was called.
 	ErrUnlocked Code = "UNLOCKED"
 	// ErrClusterMismatch means that the endpoints belong to different clusters, or that only nodes of another cluster
-	// are reachable. The request was not applied. See [WithClusterID].
+	// or of an older protocol revision are reachable. The request was not applied. See [WithClusterID].
 	ErrClusterMismatch Code = "CLUSTER_MISMATCH"
 	// ErrClientClosed means that [Client.Close] was called.
 	ErrClientClosed Code = "CLIENT_CLOSED"
@@ -131,6 +131,8 @@ type Error struct {
 	LastKey string `json:",omitzero"`
 
 	cause error
+	// writeIndex is the position of the failed write in its request, if the node has reported one.
+	writeIndex *uint32
 	// final means that a retry cannot help, whatever the code.
 	final bool
 	// unreachable means that the deadline passed while no node was reachable.
@@ -175,6 +177,7 @@ func fromDetail(detail *norikvpb.ErrorDetail) *Error {
 		Message:    detail.GetMessage(),
 		Current:    versionOf(detail.GetCurrent()),
 		RetryAfter: time.Duration(detail.GetRetryAfterMs()) * time.Millisecond,
+		writeIndex: detail.WriteIndex,
 	}
 }
 

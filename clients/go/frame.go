@@ -1,6 +1,7 @@
 package norikv
 
 import (
+	"cmp"
 	"time"
 	"unsafe"
 
@@ -47,7 +48,7 @@ func (w *frameWriter) write(
 		timeout := uint32(min(max(1, left.Milliseconds()), 1<<32-1))
 		for i := range o.rows {
 			r, at := &o.rows[i], uint32(len(f.Kinds))
-			f.Kinds = append(f.Kinds, r.kind)
+			f.Kinds = append(f.Kinds, r.frameKind())
 			f.Keys = append(f.Keys, bytesOf(r.key))
 			f.TimeoutsMs = append(f.TimeoutsMs, timeout)
 			switch r.kind {
@@ -70,9 +71,9 @@ func (w *frameWriter) write(
 			f.Sequences = append(f.Sequences, float64(o.sequence))
 			f.AgesMs = append(f.AgesMs, o.ageMs)
 			aged = aged || o.ageMs > 0
-			if r.ttlMs > 0 {
+			if ms := cmp.Or(r.newExpiryMs, r.ttlMs); ms > 0 {
 				f.TtlRows = append(f.TtlRows, at)
-				f.TtlsMs = append(f.TtlsMs, float64(r.ttlMs))
+				f.TtlsMs = append(f.TtlsMs, float64(ms))
 			}
 			if r.ifAbsent {
 				f.IfAbsentRows = append(f.IfAbsentRows, at)

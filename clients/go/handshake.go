@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"path"
 	"time"
 
 	"google.golang.org/grpc"
@@ -14,6 +13,9 @@ import (
 )
 
 const pipelineMethod = "/norikv.v1.Kv/Pipeline"
+
+// A node with a lower revision would ignore fields of this client's requests.
+const protocolRevision = 5
 
 // clusterHeader makes a node of another cluster refuse a stream. gRPC or a load balancer may open the stream on another
 // connection than the one on which the client has read the ID.
@@ -107,23 +109,12 @@ func (p *pipeline) openViews(ctx context.Context) (*viewStream, error) {
 	if len(id) != clusterIDBytes {
 		return nil, fmt.Errorf("the node reported a cluster ID of %d bytes instead of %d", len(id), clusterIDBytes)
 	}
-	if err := checkReleases(response.View); err != nil {
-		return nil, err
+	if revision := response.View.ProtocolRevision; revision < protocolRevision {
+		return nil, &Error{Code: ErrClusterMismatch, Message: fmt.Sprintf(
+			"%s has protocol revision %d, and this client needs %d. Upgrade the nodes first",
+			p.address, revision, protocolRevision)}
 	}
 	return &viewStream{pipeline: p, ctx: ctx, stream: stream, cluster: clusterID(id), latest: response.View}, nil
-}
-
-// checkReleases refuses a cluster with a live member before 0.7.0, which would ignore options. No node of revision 4
-// serves beside one.
-func checkReleases(view *norikvpb.ClusterView) error {
-	for _, node := range view.Nodes {
-		isOld, _ := path.Match("0.[0-6].*", node.Version)
-		if isOld && node.State == norikvpb.NodeState_NODE_STATE_ALIVE && view.ProtocolRevision < 4 {
-			return &Error{Code: ErrClusterMismatch, Message: fmt.Sprintf(
-				"%s runs %s; this client needs 0.7.0 or later. Upgrade the nodes first", node.NodeId, node.Version)}
-		}
-	}
-	return nil
 }
 
 // requestViews waits for the connection, and calls Meta.WatchCluster.

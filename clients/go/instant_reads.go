@@ -128,32 +128,35 @@ func (s *scan) lost(err error) error {
 	return &lost
 }
 
-// getInstant uses one read-only transaction if the keys and their values fit in one, and otherwise a snapshot.
+// getInstant reads keys at one instant. If one response cannot hold all values, the node opens a snapshot, and closes it
+// with the last.
 func (c *Client) getInstant(ctx context.Context, keys []string, level norikvpb.Consistency) ([]ReadResult, error) {
-	deadline := c.deadlineOf(ctx)
-	if len(keys) <= txnOperationsMax {
-		result, err := c.txnAt(ctx, level).Get(keys...).commit()
-		// The keys are valid, so a refusal means that their values are too large for one response.
-		if !errors.Is(err, ErrInvalidArgument) {
-			return result.Reads, err
-		}
-	}
-	ctx, cancel := context.WithDeadline(ctx, deadline)
+	ctx, cancel := context.WithDeadline(ctx, c.deadlineOf(ctx))
 	defer cancel()
 	var restarts restarts
 	for {
-		s, err := c.snapshot(ctx, "", level)
-		if err != nil {
-			return nil, err
-		}
-		results, err := readInParts(keys, func(request *norikvpb.TxnRequest) (*norikvpb.TxnResponse, error) {
-			limited, cancel := restarts.limit(ctx, c)
-			defer cancel()
-			request.View = s.view.bytes
-			return c.sendToView(limited, request)
+		var s *Snapshot
+		results, err := readInParts(keys, closeView, func(request *norikvpb.TxnRequest) (*norikvpb.TxnResponse, error) {
+			if request.Consistency = level; s != nil {
+				limited, cancel := restarts.limit(ctx, c)
+				defer cancel()
+				request.View = s.view.bytes
+				return c.sendToView(limited, request)
+			}
+			response, err := c.sendToView(ctx, request)
+			if view := response.GetView(); len(view) > 0 {
+				s = c.newSnapshot(view, "")
+			} else if err == nil && len(response.Reads) < len(keys) {
+				return nil, errTxnResponse
+			}
+			return response, err
 		})
-		go s.Close()
-		if err == nil || ctx.Err() != nil || !restarts.allows(err, true) {
+		if s != nil && err != nil {
+			go s.Close()
+		} else if s != nil {
+			c.snapshots.Delete(s.view)
+		}
+		if err == nil || ctx.Err() != nil || !restarts.allows(err, s != nil) {
 			return results, err
 		}
 	}

@@ -1,6 +1,7 @@
 package norikv
 
 import (
+	"cmp"
 	"context"
 	"math/rand/v2"
 	"slices"
@@ -35,6 +36,18 @@ func shardOf(key string, count int) int {
 		next = int64(float64(shard+1) * (float64(1<<31) / float64(hash>>33+1)))
 	}
 	return int(shard)
+}
+
+// homeOf returns the key with the highest shard. Its Raft group is the home of a transaction or a batch, whose leader
+// coordinates the commit.
+func (c *core) homeOf(keys []string) (home string) {
+	highest, count := -1, int(c.shardCount.Load())
+	for _, key := range keys {
+		if shard := shardOf(key, count); shard > highest {
+			home, highest = key, shard
+		}
+	}
+	return home
 }
 
 // viewStream is a node's Meta.WatchCluster stream. Its views are only hints, because every node forwards to the leader.
@@ -168,7 +181,7 @@ func (c *core) leaderFor(o *operation) *pipeline {
 	}
 	var leader *pipeline
 	if scan := o.demands.scan; scan == nil {
-		leader = c.leaderOf(o.rows[0].key)
+		leader = c.leaderOf(cmp.Or(o.home, o.rows[0].key))
 	} else if scan.Consistency != norikvpb.Consistency_CONSISTENCY_STALE_OK {
 		leader = c.leaderOfScan(scan)
 	}

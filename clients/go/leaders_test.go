@@ -155,7 +155,7 @@ func TestBoundsInAViewSelectALeader(t *testing.T) {
 	})
 }
 
-func TestTransactionsGoToTheLeaderOfTheirHighestShard(t *testing.T) {
+func TestTransactionsAndBatchesGoToTheLeaderOfTheirHighestShard(t *testing.T) {
 	simulate(t, threeNodes, func(w *network) {
 		db := w.connect()
 		publish(w.view(1, 1, 2, 3), w.nodes...)
@@ -163,6 +163,7 @@ func TestTransactionsGoToTheLeaderOfTheirHighestShard(t *testing.T) {
 			w.wantReceivers(func(ctx context.Context) {
 				_, _ = db.Txn(ctx).If(Absent(keys[0])).Then(Delete(keys[1])).Commit()
 			}, w.nodes[1])
+			w.wantReceivers(func(ctx context.Context) { _, _ = db.Batch(ctx, Delete(keys[0]), Delete(keys[1])) }, w.nodes[1])
 		}
 	})
 }

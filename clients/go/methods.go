@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"sync"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -67,9 +66,6 @@ func (c *Client) Put(ctx context.Context, key string, value []byte, options ...P
 }
 
 func (c *Client) put(ctx context.Context, put Operation) (Version, error) {
-	if put.err == nil && isTxnPut(put.row) {
-		return c.putAsTxn(ctx, put.row)
-	}
 	result, err := c.write(ctx, put)
 	return result.Version, err
 }
@@ -134,7 +130,7 @@ func (c *Client) GetMany(ctx context.Context, keys []string, options ...GetManyO
 	if err := c.checkCaller(ctx); err != nil {
 		return nil, err
 	}
-	var read operation
+	var read readSettings
 	if err := cmp.Or(read.apply(options), checkKeys(keys)); err != nil {
 		return nil, err
 	}
@@ -144,13 +140,13 @@ func (c *Client) GetMany(ctx context.Context, keys []string, options ...GetManyO
 	return foundEntries(c.getInstant(ctx, keys, read.consistency))
 }
 
-func (c *Client) getEach(ctx context.Context, keys []string, like operation) (map[string]Entry, error) {
+func (c *Client) getEach(ctx context.Context, keys []string, read readSettings) (map[string]Entry, error) {
 	rows := make([]row, len(keys))
 	for i, key := range keys {
 		rows[i] = row{kind: kindGet, key: key}
 	}
 	found := make(map[string]Entry, len(keys))
-	for _, o := range c.runEach(ctx, rows, like) {
+	for _, o := range c.runEach(ctx, rows, read) {
 		if o.failure != nil {
 			return nil, o.namedFailure()
 		}
@@ -230,6 +226,9 @@ func Delete(key string, options ...DeleteOption) Operation {
 
 // Batch applies all operations or none. Conditions are evaluated against the state before the batch, and one that does
 // not hold is an error. For independent operations, use [Client.WriteEach].
+//
+// A batch has up to 4,096 operations. With several hash tags, [KeepTTL] or [ExpiresAt], it has up to 1,000 writes and
+// conditions.
 func (c *Client) Batch(ctx context.Context, operations ...Operation) ([]Result, error) {
 	if err := c.checkCaller(ctx); err != nil {
 		return nil, err
@@ -241,16 +240,13 @@ func (c *Client) Batch(ctx context.Context, operations ...Operation) ([]Result, 
 	if len(rows) == 0 {
 		return []Result{}, nil
 	}
-	if needsTxn(rows) {
-		return c.writeAsTxn(ctx, rows)
-	}
 	k := newCall()
 	o := &operation{rows: rows, call: k}
 	if len(rows) > atomicRowsMax || o.bytes() > atomicBytesMax {
 		return nil, invalid("The batch has %d operations of %d bytes; the limit for an atomic batch is %d and 2 MiB",
 			len(rows), o.bytes(), atomicRowsMax)
 	}
-	k.operations = []*operation{o}
+	k.operations, o.home = []*operation{o}, c.homeOf(o.keys())
 	c.run(ctx, k)
 	if o.failure != nil {
 		return nil, o.namedFailure()
@@ -272,14 +268,16 @@ func (c *Client) WriteEach(ctx context.Context, operations ...Operation) ([]Resu
 	if err != nil {
 		return nil, err
 	}
-	results := c.writeEach(ctx, rows)
+	results := make([]Result, len(rows))
 	var first *Error
 	failed := 0
-	for i, result := range results {
-		failure, hasFailed := errors.AsType[*Error](result.Err)
-		if !hasFailed {
+	for i, o := range c.runEach(ctx, rows, readSettings{}) {
+		if o.failure == nil {
+			results[i] = o.rows[0].result()
 			continue
 		}
+		failure := o.namedFailure()
+		results[i].Err = failure
 		if failed++; failed == 1 {
 			copied := *failure
 			copied.Message = fmt.Sprintf("operation %d: %s", i, copied.Message)
@@ -293,34 +291,8 @@ func (c *Client) WriteEach(ctx context.Context, operations ...Operation) ([]Resu
 	return results, first
 }
 
-// writeEach runs independent writes concurrently. Each put with KeepTTL or ExpiresAt is a transaction of its own.
-func (c *Client) writeEach(ctx context.Context, rows []row) []Result {
-	results, plain := make([]Result, len(rows)), rows
-	if slices.ContainsFunc(rows, isTxnPut) {
-		plain = slices.DeleteFunc(slices.Clone(rows), isTxnPut)
-	}
-	var txns sync.WaitGroup
-	positions := make([]int, 0, len(plain))
-	for i := range rows {
-		if isTxnPut(rows[i]) {
-			txns.Go(func() { results[i].Version, results[i].Err = c.putAsTxn(ctx, rows[i]) })
-		} else {
-			positions = append(positions, i)
-		}
-	}
-	for i, o := range c.runEach(ctx, plain, operation{}) {
-		if o.failure == nil {
-			results[positions[i]] = o.rows[0].result()
-		} else {
-			results[positions[i]].Err = o.namedFailure()
-		}
-	}
-	txns.Wait()
-	return results
-}
-
-// runEach runs each row as a separate operation, with the read options of like.
-func (c *Client) runEach(ctx context.Context, rows []row, like operation) []operation {
+// runEach runs each row as a separate operation.
+func (c *Client) runEach(ctx context.Context, rows []row, read readSettings) []operation {
 	if len(rows) == 0 {
 		return nil
 	}
@@ -328,8 +300,7 @@ func (c *Client) runEach(ctx context.Context, rows []row, like operation) []oper
 	operations := make([]operation, len(rows))
 	k.operations = make([]*operation, len(rows))
 	for i := range rows {
-		operations[i] = like
-		operations[i].rows, operations[i].call = rows[i:i+1], k
+		operations[i] = operation{rows: rows[i : i+1], readSettings: read, call: k}
 		k.operations[i] = &operations[i]
 	}
 	c.run(ctx, k)

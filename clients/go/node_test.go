@@ -42,9 +42,10 @@ type node struct {
 	cut    chan struct{}
 	server *grpc.Server
 	// cluster is the ID in hex, or empty before the node has joined.
-	cluster atomic.Value
-	unready atomic.Bool
-	probes  atomic.Int32
+	cluster  atomic.Value
+	revision atomic.Uint32
+	unready  atomic.Bool
+	probes   atomic.Int32
 	// watches receives each new Kv.Watch stream.
 	watches chan *nodeWatch
 	// status is the response of Admin.Status, which fails while it is nil.
@@ -73,6 +74,7 @@ func serveNode(t *testing.T, listener net.Listener, cluster string, options ...g
 		server:  grpc.NewServer(options...),
 	}
 	n.cluster.Store(cluster)
+	n.revision.Store(protocolRevision)
 	pipeline, watch, views := *pipelineDesc, *watchDesc, *viewsDesc
 	pipeline.Handler, watch.Handler, views.Handler = n.serve, n.serveWatch, n.serveViews
 	admin := grpc.StreamDesc{StreamName: "Status", Handler: n.serveStatus}
@@ -102,7 +104,7 @@ func (n *node) serveStatus(_ any, stream grpc.ServerStream) error {
 
 func (n *node) serveViews(_ any, stream grpc.ServerStream) error {
 	if text := n.cluster.Load().(string); text != "" {
-		view := &norikvpb.ClusterView{ClusterId: []byte(must(parseClusterID(&text)))}
+		view := &norikvpb.ClusterView{ClusterId: []byte(must(parseClusterID(&text))), ProtocolRevision: n.revision.Load()}
 		if err := stream.SendMsg(&norikvpb.WatchClusterResponse{View: view}); err != nil {
 			return err
 		}

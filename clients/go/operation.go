@@ -15,6 +15,9 @@ const (
 	// The value of such a row is an encoded request.
 	kindTxn         = 5
 	kindReadOnlyTxn = 6
+	// A row of kindPut is sent as one of these if it keeps the TTL, or has an absolute expiry.
+	kindPutKeepTTL   = 7
+	kindPutExpiresAt = 8
 	// These kinds exist only inside a transaction, and never appear in a frame.
 	kindIncrement = 128
 	kindTouch     = 129
@@ -46,6 +49,16 @@ type row struct {
 	expiresAtMs uint64
 }
 
+func (r *row) frameKind() byte {
+	switch {
+	case r.keepsTTL:
+		return kindPutKeepTTL
+	case r.newExpiryMs > 0:
+		return kindPutExpiresAt
+	}
+	return r.kind
+}
+
 func (r *row) isPutOrDelete() bool { return r.kind == kindPut || r.kind == kindDelete }
 
 func (r *row) hasTTLOption() bool { return r.ttlMs > 0 || r.persists }
@@ -63,6 +76,8 @@ type demands struct {
 // operation is the unit of sending and retrying: one row, or the rows of an atomic batch.
 type operation struct {
 	rows []row
+	// home is the key that routes an atomic batch.
+	home string
 	readSettings
 	deadline time.Time
 	call     *call

@@ -283,7 +283,7 @@ func TestAPutIsNotRefusedForItsData(t *testing.T) {
 			t.Errorf("put %d is %+v", i, each[0])
 		}
 	}
-	if put := Put("a", nil, ExpiresAt(Entry{}.ExpiresAt), TTL(time.Hour)); put.err != nil || isTxnPut(put.row) {
+	if put := Put("a", nil, ExpiresAt(Entry{}.ExpiresAt), TTL(time.Hour)); put.err != nil || put.row.frameKind() != kindPut {
 		t.Errorf("the zero time gives %+v", put)
 	}
 }

@@ -14,9 +14,6 @@ const (
 	pageEntries = 1000
 	// pageKeys is the size of a page without values.
 	pageKeys = 10_000
-	// pageDeletes is the page and batch size of a prefix delete.
-	// A Raft group keeps 1,024 outcomes per client for retries, and other callers need some.
-	pageDeletes = 768
 )
 
 // Range selects the keys of a scan or count. It needs a Prefix, both bounds or All, so that a prefix or bound
@@ -157,10 +154,6 @@ func (c *Client) runScan(ctx context.Context, s *scan, take pageFunc) error {
 	if !s.noSnapshot && !s.isStale() {
 		return c.scanInstant(ctx, s, take)
 	}
-	return c.scanCurrent(ctx, s, take)
-}
-
-func (c *Client) scanCurrent(ctx context.Context, s *scan, take pageFunc) error {
 	return s.run(take, func() (*norikvpb.ScanResponse, error) { return c.fetchPage(ctx, s.request) })
 }
 
@@ -173,23 +166,17 @@ func (c *Client) fetchPage(ctx context.Context, request *norikvpb.ScanRequest) (
 // run fetches pages up to the limit or the end of the range.
 func (s *scan) run(take pageFunc, fetch func() (*norikvpb.ScanResponse, error)) error {
 	request, limit, size := s.request, s.keys.Limit, pageEntries
-	if request.ForDelete {
-		size = pageDeletes
-	} else if request.KeysOnly || request.CountOnly {
+	if request.KeysOnly || request.CountOnly {
 		size = pageKeys
 	}
 	for left := limit; limit == 0 || left > 0; {
-		// The node chooses the page size of an unlimited count.
+		// The node chooses the page size of an unlimited count. With a cursor, all requests have the caller's limit.
 		if limit > 0 {
 			request.Limit = uint32(min(left, size))
-		} else if !request.CountOnly {
+		} else if !request.CountOnly && request.Cursor == nil {
 			request.Limit = uint32(size)
 		}
 		page, err := fetch()
-		if err == nil && limit > 0 {
-			// In a transaction, buffered puts can make a page longer than requested.
-			page.Entries = page.Entries[:min(len(page.Entries), left)]
-		}
 		if err != nil || !take(page) || len(page.NextToken) == 0 {
 			return err
 		}

@@ -67,10 +67,6 @@ func (c *Client) snapshotWith(ctx context.Context, prefix string, options []Leve
 	if err != nil {
 		return nil, err
 	}
-	return c.snapshot(ctx, prefix, level)
-}
-
-func (c *Client) snapshot(ctx context.Context, prefix string, level norikvpb.Consistency) (*Snapshot, error) {
 	if err := ctx.Err(); err != nil {
 		return nil, contextError(err, "nothing was sent")
 	}
@@ -196,7 +192,7 @@ func (s *Snapshot) read(ctx context.Context, keys []string) ([]ReadResult, error
 			return nil, invalid("A key is outside the snapshot's prefix; open a snapshot with a shorter prefix, or none")
 		}
 	}
-	return readInParts(keys, func(request *norikvpb.TxnRequest) (*norikvpb.TxnResponse, error) {
+	return readInParts(keys, keepView, func(request *norikvpb.TxnRequest) (*norikvpb.TxnResponse, error) {
 		request.View = s.view.bytes
 		return s.client.sendToView(ctx, request)
 	})

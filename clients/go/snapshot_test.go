@@ -89,13 +89,37 @@ func TestASnapshotSplitsLargeReadsAndEndsWithItsClient(t *testing.T) {
 			return s.GetMany(w.Context(), []string{"a", "b"})
 		})
 		w.serveTxn(openSnapshot, snapshotV)
-		w.failNext(norikvpb.ErrorCode_ERROR_CODE_INVALID_ARGUMENT)
-		w.serveTxn(snapshotV+` reads: "a"`, `reads {}`)
-		w.serveTxn(snapshotV+` reads: "b"`, `reads {found: true}`)
+		w.serveTxn(snapshotV+` reads: ["a", "b"] get_many: GET_MANY_KEEP`, `reads {}`)
+		w.serveTxn(snapshotV+` reads: "b" get_many: GET_MANY_KEEP`, `reads {found: true}`)
 		w.serveTxn(closeSnapshot, "")
 		w.wantSuccess(<-result)
 		_, err := s.Get(w.Context(), "a")
 		wantCode(w.T, err, ErrClientClosed)
+	})
+}
+
+func TestGetManyContinuesInTheNodesSnapshotAndClosesItOnlyAfterAnError(t *testing.T) {
+	simulate(t, oneNode, func(w *network) {
+		db := w.connect()
+		getMany := func() (map[string]Entry, error) { return db.GetMany(w.Context(), []string{"a", "b", "c"}) }
+		const all = `reads: ["a", "b", "c"] get_many: GET_MANY_LAST`
+		result := returning(w, map[string]Entry{"c": {Key: "c", Value: []byte("3")}}, getMany)
+		w.serveTxn(all, snapshotV+` reads {}`)
+		w.serveTxn(snapshotV+` reads: "b" get_many: GET_MANY_KEEP`, `reads {}`)
+		w.serveTxn(snapshotV+` reads: "c" get_many: GET_MANY_LAST`, `reads {found: true value: "3"}`)
+		w.wantSuccess(<-result)
+		w.wantNoFrames(time.Minute)
+
+		result = start(func() error { return errorOf(getMany()) })
+		w.serveTxn(all, snapshotV+` reads {}`)
+		w.failNext(norikvpb.ErrorCode_ERROR_CODE_PERMISSION_DENIED)
+		wantCode(w.T, <-result, ErrPermissionDenied)
+		w.serveTxn(closeSnapshot, "")
+
+		// Without a snapshot, the other keys would be from another instant.
+		result = start(func() error { return errorOf(getMany()) })
+		w.serveTxn(all, `reads {}`)
+		wantCode(w.T, <-result, ErrInternal)
 	})
 }
 

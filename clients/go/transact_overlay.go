@@ -2,34 +2,34 @@ package norikv
 
 import (
 	"bytes"
-	"slices"
 	"time"
 
 	"github.com/norikv/norikv/clients/go/norikvpb"
 )
 
-// overlay holds the writes that were buffered when a scan began, and that none of its pages has covered yet.
-// clients/views.md has the rules.
+// overlay holds the writes that were buffered when a scan began. The node puts the written keys into the pages, and the
+// overlay their values and expiries. clients/views.md has the rules.
 type overlay struct {
 	request *norikvpb.ScanRequest
-	writes  []row
+	writes  map[string]row
 	nowMs   uint64
 }
 
+// newOverlay adds the written keys of the range to the request.
 func newOverlay(request *norikvpb.ScanRequest, buffered []Operation) (*overlay, error) {
-	o := &overlay{request: request, nowMs: uint64(time.Now().UnixMilli())}
+	o := &overlay{request: request, writes: map[string]row{}, nowMs: uint64(time.Now().UnixMilli())}
 	for _, write := range buffered {
-		switch kind := write.row.kind; {
-		case !isInScan(request, write.row.key), kind == kindTouch && !request.WithExpiry:
+		switch key, kind := write.row.key, write.row.kind; {
+		case !isInScan(request, key):
+		case kind == kindDelete:
+			request.RemovedKeys = append(request.RemovedKeys, bytesOf(key))
+		case kind == kindTouch:
+			o.writes[key] = write.row
 		case kind == kindIncrement && (request.WithExpiry || !(request.KeysOnly || request.CountOnly)):
-			return nil, incremented(write.row.key)
+			return nil, incremented(key)
 		default:
-			o.writes = append(o.writes, write.row)
+			o.writes[key], request.AddedKeys = write.row, append(request.AddedKeys, bytesOf(key))
 		}
-	}
-	if len(o.writes) > 0 && request.CountOnly {
-		// Only the keys show whether a put adds one.
-		request.CountOnly, request.KeysOnly = false, true
 	}
 	return o, nil
 }
@@ -38,48 +38,16 @@ func incremented(key string) error {
 	return invalid("The transaction has incremented this key. Read first, and then increment").withKeys(key)
 }
 
-// widenRequest asks for one more entry per delete, so that deleted keys cost no further requests.
-func (o *overlay) widenRequest() {
-	for _, write := range o.writes {
-		if write.kind == kindDelete && o.request.Limit < pageKeys {
-			o.request.Limit++
-		}
-	}
-}
-
 func (o *overlay) apply(page *norikvpb.ScanResponse) {
-	direction := 1
-	if o.request.Reverse {
-		direction = -1
-	}
-	compare := func(entry *norikvpb.ScanEntry, key []byte) int { return direction * bytes.Compare(entry.Key, key) }
-	o.writes = slices.DeleteFunc(o.writes, func(write row) bool {
-		if !isCovered(page.Covered, write.key) {
-			return false
+	for _, entry := range page.Entries {
+		write, isWritten := o.writes[string(entry.Key)]
+		if write.kind == kindPut && !o.request.KeysOnly {
+			entry.Value, entry.Version = bytes.Clone(write.value), nil
 		}
-		at, found := slices.BinarySearchFunc(page.Entries, bytesOf(write.key), compare)
-		switch {
-		case found && write.kind == kindDelete:
-			page.Entries = slices.Delete(page.Entries, at, at+1)
-		case found:
-			o.change(page.Entries[at], write)
-		case write.kind == kindPut || write.kind == kindIncrement:
-			page.Entries = slices.Insert(page.Entries, at, &norikvpb.ScanEntry{Key: bytesOf(write.key)})
-			o.change(page.Entries[at], write)
-		}
-		return true
-	})
-}
-
-func (o *overlay) change(entry *norikvpb.ScanEntry, write row) {
-	if write.kind == kindPut && !o.request.KeysOnly {
-		entry.Value, entry.Version = append([]byte{}, write.value...), nil
-	}
-	if o.request.WithExpiry && !write.keepsTTL {
-		if entry.ExpiresAtMs = nil; write.ttlMs > 0 {
-			entry.ExpiresAtMs = new(o.nowMs + write.ttlMs)
-		} else if write.newExpiryMs > 0 {
-			entry.ExpiresAtMs = new(write.newExpiryMs)
+		if isWritten && o.request.WithExpiry && !write.keepsTTL {
+			if entry.ExpiresAtMs = new(write.newExpiryMs); write.ttlMs > 0 {
+				entry.ExpiresAtMs = new(o.nowMs + write.ttlMs)
+			}
 		}
 	}
 }
@@ -89,8 +57,4 @@ func isInScan(request *norikvpb.ScanRequest, key string) bool {
 	return bytes.HasPrefix(bytesOf(key), request.Prefix) &&
 		(key > start || (key == start && !request.StartExclusive)) &&
 		(end == "" || key < end || (key == end && request.EndInclusive))
-}
-
-func isCovered(covered *norikvpb.KeyRange, key string) bool {
-	return key >= stringOf(covered.Start) && (len(covered.End) == 0 || key < stringOf(covered.End))
 }

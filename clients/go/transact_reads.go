@@ -102,7 +102,7 @@ func (tx *Tx) read(keys []string) ([]ReadResult, error) {
 	if err == nil && len(missing) > 0 {
 		var fetched []ReadResult
 		err = tx.fetch(missing[0], func() (err error) {
-			fetched, err = readInParts(missing, tx.send)
+			fetched, err = readInParts(missing, keepView, tx.send)
 			return namingConflict(err, "a key", missing[0])
 		}, func() {
 			for _, read := range fetched {
@@ -170,7 +170,6 @@ func (tx *Tx) runScan(ctx context.Context, s *scan, take pageFunc) error {
 	}
 	hint := cmp.Or(s.keys.Prefix, string(s.request.Start))
 	return s.run(take, func() (page *norikvpb.ScanResponse, err error) {
-		own.widenRequest()
 		err = tx.fetch(hint, func() (err error) {
 			page, err = tx.fetchPage(ctx, s, hint)
 			return namingConflict(err, "a range", hint)

@@ -5,13 +5,14 @@ import (
 	"fmt"
 	"maps"
 	"math"
-	"math/rand/v2"
 	"reflect"
 	"regexp"
-	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"google.golang.org/protobuf/proto"
 
 	"github.com/norikv/norikv/clients/go/norikvpb"
 )
@@ -166,7 +167,7 @@ func TestAnIgnoredInvalidReadOrWriteFailsTheTransaction(t *testing.T) {
 			func(tx *Tx) { tx.GetWithExpiry("") },
 			func(tx *Tx) { tx.Increment("a", 1); tx.GetMany([]string{"a"}) },
 			func(tx *Tx) { tx.Count(Range{Limit: -1}) },
-			func(tx *Tx) { tx.Page(Range{All: true}, "damaged") },
+			func(tx *Tx) { tx.Page(Range{All: true}, strings.Repeat("c", cursorBytesMax+1)) },
 			func(tx *Tx) {
 				tx.Increment("a", 1)
 				for range tx.Scan(Range{All: true}) {
@@ -249,69 +250,25 @@ func TestATimeoutAfterAConflictKeepsTheCauseOfTheRead(t *testing.T) {
 	})
 }
 
-func TestScansOverBufferedWritesAgreeWithASortedMap(t *testing.T) {
-	random := rand.New(rand.NewPCG(1, 1))
-	anyKey := func() string { return string(rune('a' + random.IntN(12))) }
-	for round := range 2000 {
-		stored, tx := map[string]string{}, &Tx{runs: new(reruns)}
-		for range random.IntN(12) {
-			stored[anyKey()] = "stored"
-		}
-		model := maps.Clone(stored)
-		for i := range random.IntN(8) {
-			if key := anyKey(); i%2 == 0 {
-				model[key] = fmt.Sprint(i)
-				tx.Put(key, []byte(model[key]))
-			} else {
-				delete(model, key)
-				tx.Delete(key)
-			}
-		}
-		keys := Range{Start: anyKey(), End: anyKey() + "~", Limit: random.IntN(6), Reverse: round%2 == 0}
-		keys.Start = min(keys.Start, keys.End)
-		inOrder := func(entries map[string]string) []string {
-			sorted := slices.DeleteFunc(slices.Sorted(maps.Keys(entries)), func(key string) bool {
-				return key < keys.Start || key >= keys.End
-			})
-			if keys.Reverse {
-				slices.Reverse(sorted)
-			}
-			return sorted
-		}
-		s := must(newScan[ReadOption](keys, nil))
-		own := must(newOverlay(s.request, tx.writes.list))
-		left, rest := inOrder(stored), keys
-		var got, want []string
-		s.run(s.eachEntry(func(entry Entry, _ error) bool {
-			got = append(got, entry.Key+"="+string(entry.Value))
-			return true
-		}), func() (*norikvpb.ScanResponse, error) {
-			own.widenRequest()
-			page := new(norikvpb.ScanResponse)
-			page.Covered = &norikvpb.KeyRange{Start: []byte(rest.Start), End: []byte(rest.End)}
-			count := min(len(left), int(s.request.Limit), 1+random.IntN(4))
-			for _, key := range left[:count] {
-				page.Entries = append(page.Entries, &norikvpb.ScanEntry{Key: []byte(key), Value: []byte(stored[key])})
-			}
-			if count < len(left) && keys.Reverse {
-				rest.End = left[count-1]
-				page.Covered.Start, page.NextToken = []byte(rest.End), []byte{1}
-			} else if count < len(left) {
-				rest.Start = left[count-1] + "\x00"
-				page.Covered.End, page.NextToken = []byte(rest.Start), []byte{1}
-			}
-			left = left[count:]
-			own.apply(page)
-			return page, nil
-		})
-		for _, key := range inOrder(model) {
-			if keys.Limit == 0 || len(want) < keys.Limit {
-				want = append(want, key+"="+model[key])
-			}
-		}
-		if !slices.Equal(got, want) {
-			t.Fatalf("round %d, %+v: got %v, want %v", round, keys, got, want)
-		}
+func TestAScanSendsTheWrittenKeysOfItsRangeAndFillsInTheirValues(t *testing.T) {
+	buffered := []Operation{
+		Put("a", nil), Put("b", []byte("new"), ExpiresAt(time.UnixMilli(7))), Delete("c"), Touch("d", NoExpiry),
+		Put("e", []byte("kept"), KeepTTL()), Increment("g", 1),
+	}
+	const keys = `start: "a" start_exclusive: true end: "g" with_expiry: true`
+	request := parsed(new(norikvpb.ScanRequest), keys)
+	own := must(newOverlay(request, buffered))
+	if !proto.Equal(request, parsed(new(norikvpb.ScanRequest), keys+` added_keys: ["b", "e"] removed_keys: "c"`)) {
+		t.Errorf("the scan is %v", request)
+	}
+	const stored = ` value: "old" version {term: 1} expires_at_ms: 9}`
+	page := parsed(new(norikvpb.ScanResponse),
+		`entries {key: "b"} entries {key: "d"`+stored+` entries {key: "e"`+stored+` entries {key: "f"`+stored)
+	want := parsed(new(norikvpb.ScanResponse), `entries {key: "b" value: "new" expires_at_ms: 7}
+		entries {key: "d" value: "old" version {term: 1} expires_at_ms: 0}
+		entries {key: "e" value: "kept" expires_at_ms: 9} entries {key: "f"`+stored)
+	if own.apply(page); !proto.Equal(page, want) {
+		t.Errorf("the page is %v", page)
 	}
 }
 

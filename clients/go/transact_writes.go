@@ -106,6 +106,8 @@ func (tx *Tx) buffer(write Operation) error {
 	return nil
 }
 
+const keepNeedsKey = "KeepTTL needs an existing key; create it with a TTL"
+
 // needsKey reports whether a node rejects the write for an absent key.
 func (r *row) needsKey() bool { return r.kind == kindTouch || r.keepsTTL }
 

@@ -230,7 +230,8 @@ func (t *Txn) commit() (TxnResult, error) {
 
 func (t *Txn) send(kind byte) (TxnResult, error) {
 	response := new(norikvpb.TxnResponse)
-	if err := t.client.exchange(t.ctx, kind, t.homeKey(), demands{wait: waitOf(t.request.Lock)}, &t.request, response); err != nil {
+	home := t.client.homeOf(keysOf(&t.request))
+	if err := t.client.exchange(t.ctx, kind, home, demands{wait: waitOf(t.request.Lock)}, &t.request, response); err != nil {
 		return TxnResult{}, err
 	}
 	if response.Failure != nil {
@@ -243,27 +244,6 @@ func (t *Txn) send(kind byte) (TxnResult, error) {
 // CounterExpiry returns when the counter expires that has made Commit fail with [ReasonBounds]. It is zero if the
 // counter does not expire, and after any other result.
 func (t *Txn) CounterExpiry() time.Time { return t.counterExpiry }
-
-// homeKey returns the key with the highest shard. Its Raft group is the transaction's home, whose leader coordinates
-// the commit.
-func (t *Txn) homeKey() string {
-	home, highest, count := "", -1, int(t.client.shardCount.Load())
-	consider := func(key []byte) {
-		if shard := shardOf(stringOf(key), count); shard > highest {
-			home, highest = stringOf(key), shard
-		}
-	}
-	for _, check := range t.request.Checks {
-		consider(check.Key)
-	}
-	for _, key := range t.request.Reads {
-		consider(key)
-	}
-	for _, write := range t.request.Writes {
-		consider(write.Key)
-	}
-	return home
-}
 
 var errTxnResponse = &Error{Code: ErrInternal, Message: "The node's response does not match the transaction"}
 

@@ -36,6 +36,9 @@ func (w *network) serveTxn(request, response string) *norikvpb.OperationFrame {
 	if !strings.Contains(request, "run:") {
 		got.Run, got.Contended = 0, nil
 	}
+	if !strings.Contains(request, "get_many:") {
+		got.GetMany = 0
+	}
 	if request != "" && !proto.Equal(got, parsed(new(norikvpb.TxnRequest), request)) {
 		w.Errorf("the transaction is %v, want %s", got, request)
 	}

@@ -2,7 +2,6 @@ package norikv
 
 import (
 	"context"
-	"errors"
 
 	"github.com/norikv/norikv/clients/go/norikvpb"
 )
@@ -12,10 +11,12 @@ import (
 // noKey is the key of a row whose request has none.
 const noKey = "\x00"
 
-// sendToView opens, reads, renews or closes a view.
+// sendToView opens, reads, renews or closes a view. Without one, it sends the first request of a GetMany.
 func (c *Client) sendToView(ctx context.Context, request *norikvpb.TxnRequest) (*norikvpb.TxnResponse, error) {
 	key, d, opens := noKey, demands{}, request.OpenView != 0
-	if len(request.Reads) > 0 {
+	if request.View == nil && !opens {
+		key = c.homeOf(keysOf(request))
+	} else if len(request.Reads) > 0 {
 		key = stringOf(request.Reads[0])
 	} else if len(request.ScanPrefix) > 0 {
 		key = stringOf(request.ScanPrefix)
@@ -30,33 +31,43 @@ func (c *Client) sendToView(ctx context.Context, request *norikvpb.TxnRequest) (
 	switch err := c.exchange(ctx, kindReadOnlyTxn, key, d, request, response); {
 	case err != nil:
 		return nil, err
-	case response.Failure != nil || len(response.Reads) != len(request.Reads) || (opens && len(response.View) == 0):
+	case response.Failure != nil || (opens && len(response.View) == 0):
 		return nil, errTxnResponse
 	}
 	return response, nil
 }
 
-// readInParts gets any number of keys. It halves its requests while a node refuses them, because their values may be
-// too large for one response.
-func readInParts(keys []string, send func(*norikvpb.TxnRequest) (*norikvpb.TxnResponse, error)) ([]ReadResult, error) {
+// What the node does with the view after the last key of readInParts.
+const (
+	keepView  = norikvpb.GetMany_GET_MANY_KEEP
+	closeView = norikvpb.GetMany_GET_MANY_LAST
+)
+
+// readInParts gets any number of keys. Each response has the first results that fit in it.
+func readInParts(
+	keys []string, atEnd norikvpb.GetMany, send func(*norikvpb.TxnRequest) (*norikvpb.TxnResponse, error),
+) ([]ReadResult, error) {
 	results := make([]ReadResult, 0, len(keys))
 	for size := txnOperationsMax; len(keys) > 0; {
 		part := make([][]byte, min(size, len(keys)))
 		for i := range part {
 			part[i] = bytesOf(keys[i])
 		}
-		response, err := send(&norikvpb.TxnRequest{Reads: part})
-		if errors.Is(err, ErrInvalidArgument) && len(part) > 1 {
-			size = len(part) / 2
-			continue
+		request := &norikvpb.TxnRequest{Reads: part, GetMany: keepView}
+		if len(part) == len(keys) {
+			request.GetMany = atEnd
 		}
+		response, err := send(request)
 		if err != nil {
 			return nil, err
+		}
+		if size = len(response.Reads); size == 0 || size > len(part) {
+			return nil, errTxnResponse
 		}
 		for i, read := range response.Reads {
 			results = append(results, readResultOf(keys[i], read))
 		}
-		keys = keys[len(part):]
+		keys = keys[size:]
 	}
 	return results, nil
 }

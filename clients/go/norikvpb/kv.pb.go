@@ -76,6 +76,57 @@ func (ViewKind) EnumDescriptor() ([]byte, []int) {
 	return file_norikv_v1_kv_proto_rawDescGZIP(), []int{0}
 }
 
+type GetMany int32
+
+const (
+	GetMany_GET_MANY_UNSPECIFIED GetMany = 0
+	// The view stays open, because more keys follow or the caller has opened it.
+	GetMany_GET_MANY_KEEP GetMany = 1
+	// These are the last keys. The node closes the snapshot with the response that has all their results.
+	GetMany_GET_MANY_LAST GetMany = 2
+)
+
+// Enum value maps for GetMany.
+var (
+	GetMany_name = map[int32]string{
+		0: "GET_MANY_UNSPECIFIED",
+		1: "GET_MANY_KEEP",
+		2: "GET_MANY_LAST",
+	}
+	GetMany_value = map[string]int32{
+		"GET_MANY_UNSPECIFIED": 0,
+		"GET_MANY_KEEP":        1,
+		"GET_MANY_LAST":        2,
+	}
+)
+
+func (x GetMany) Enum() *GetMany {
+	p := new(GetMany)
+	*p = x
+	return p
+}
+
+func (x GetMany) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (GetMany) Descriptor() protoreflect.EnumDescriptor {
+	return file_norikv_v1_kv_proto_enumTypes[1].Descriptor()
+}
+
+func (GetMany) Type() protoreflect.EnumType {
+	return &file_norikv_v1_kv_proto_enumTypes[1]
+}
+
+func (x GetMany) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use GetMany.Descriptor instead.
+func (GetMany) EnumDescriptor() ([]byte, []int) {
+	return file_norikv_v1_kv_proto_rawDescGZIP(), []int{1}
+}
+
 // What a node can serve without forwarding. It is a hint for routing: a node accepts every request in every role.
 type NodeRole int32
 
@@ -117,11 +168,11 @@ func (x NodeRole) String() string {
 }
 
 func (NodeRole) Descriptor() protoreflect.EnumDescriptor {
-	return file_norikv_v1_kv_proto_enumTypes[1].Descriptor()
+	return file_norikv_v1_kv_proto_enumTypes[2].Descriptor()
 }
 
 func (NodeRole) Type() protoreflect.EnumType {
-	return &file_norikv_v1_kv_proto_enumTypes[1]
+	return &file_norikv_v1_kv_proto_enumTypes[2]
 }
 
 func (x NodeRole) Number() protoreflect.EnumNumber {
@@ -130,7 +181,7 @@ func (x NodeRole) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use NodeRole.Descriptor instead.
 func (NodeRole) EnumDescriptor() ([]byte, []int) {
-	return file_norikv_v1_kv_proto_rawDescGZIP(), []int{1}
+	return file_norikv_v1_kv_proto_rawDescGZIP(), []int{2}
 }
 
 type TxnCheck_Kind int32
@@ -170,11 +221,11 @@ func (x TxnCheck_Kind) String() string {
 }
 
 func (TxnCheck_Kind) Descriptor() protoreflect.EnumDescriptor {
-	return file_norikv_v1_kv_proto_enumTypes[2].Descriptor()
+	return file_norikv_v1_kv_proto_enumTypes[3].Descriptor()
 }
 
 func (TxnCheck_Kind) Type() protoreflect.EnumType {
-	return &file_norikv_v1_kv_proto_enumTypes[2]
+	return &file_norikv_v1_kv_proto_enumTypes[3]
 }
 
 func (x TxnCheck_Kind) Number() protoreflect.EnumNumber {
@@ -183,7 +234,7 @@ func (x TxnCheck_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use TxnCheck_Kind.Descriptor instead.
 func (TxnCheck_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_norikv_v1_kv_proto_rawDescGZIP(), []int{16, 0}
+	return file_norikv_v1_kv_proto_rawDescGZIP(), []int{17, 0}
 }
 
 type TxnWrite_Kind int32
@@ -196,11 +247,10 @@ const (
 	TxnWrite_KIND_INCREMENT TxnWrite_Kind = 3
 	// Replaces the expiry of an existing key, and keeps its value and version.
 	TxnWrite_KIND_TOUCH TxnWrite_Kind = 4
-	// A put that keeps the key's expiry, and has no `ttl_ms`. An absent key is REASON_ABSENT. A node whose ClusterView
-	// has a `protocol_revision` below 2 rejects it with INVALID_ARGUMENT.
+	// A put that keeps the key's expiry, and has no `ttl_ms`. An absent key is REASON_ABSENT.
 	TxnWrite_KIND_PUT_KEEP_TTL TxnWrite_Kind = 5
 	// A put that expires at `expires_at_ms`, and has no `ttl_ms`. If that time has passed, the put still replaces the
-	// old value, and the key is then absent. It is rejected while a node of 0.8 or earlier is in the cluster.
+	// old value, and the key is then absent. It needs feature level 16.
 	TxnWrite_KIND_PUT_EXPIRES_AT TxnWrite_Kind = 6
 )
 
@@ -237,11 +287,11 @@ func (x TxnWrite_Kind) String() string {
 }
 
 func (TxnWrite_Kind) Descriptor() protoreflect.EnumDescriptor {
-	return file_norikv_v1_kv_proto_enumTypes[3].Descriptor()
+	return file_norikv_v1_kv_proto_enumTypes[4].Descriptor()
 }
 
 func (TxnWrite_Kind) Type() protoreflect.EnumType {
-	return &file_norikv_v1_kv_proto_enumTypes[3]
+	return &file_norikv_v1_kv_proto_enumTypes[4]
 }
 
 func (x TxnWrite_Kind) Number() protoreflect.EnumNumber {
@@ -250,7 +300,7 @@ func (x TxnWrite_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use TxnWrite_Kind.Descriptor instead.
 func (TxnWrite_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_norikv_v1_kv_proto_rawDescGZIP(), []int{17, 0}
+	return file_norikv_v1_kv_proto_rawDescGZIP(), []int{18, 0}
 }
 
 type TxnFailure_Reason int32
@@ -296,11 +346,11 @@ func (x TxnFailure_Reason) String() string {
 }
 
 func (TxnFailure_Reason) Descriptor() protoreflect.EnumDescriptor {
-	return file_norikv_v1_kv_proto_enumTypes[4].Descriptor()
+	return file_norikv_v1_kv_proto_enumTypes[5].Descriptor()
 }
 
 func (TxnFailure_Reason) Type() protoreflect.EnumType {
-	return &file_norikv_v1_kv_proto_enumTypes[4]
+	return &file_norikv_v1_kv_proto_enumTypes[5]
 }
 
 func (x TxnFailure_Reason) Number() protoreflect.EnumNumber {
@@ -309,7 +359,7 @@ func (x TxnFailure_Reason) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use TxnFailure_Reason.Descriptor instead.
 func (TxnFailure_Reason) EnumDescriptor() ([]byte, []int) {
-	return file_norikv_v1_kv_proto_rawDescGZIP(), []int{19, 0}
+	return file_norikv_v1_kv_proto_rawDescGZIP(), []int{20, 0}
 }
 
 type OpenViewRequest struct {
@@ -567,7 +617,11 @@ type PutRequest struct {
 	// Write only if the key has this version.
 	IfVersion *Version `protobuf:"bytes,5,opt,name=if_version,json=ifVersion,proto3" json:"if_version,omitempty"`
 	// The idempotency key, which makes the write safe to retry. Without it, a retry may be applied twice.
-	Identity      *WriteIdentity `protobuf:"bytes,6,opt,name=identity,proto3" json:"identity,omitempty"`
+	Identity *WriteIdentity `protobuf:"bytes,6,opt,name=identity,proto3" json:"identity,omitempty"`
+	// See TxnWrite.KIND_PUT_KEEP_TTL. An absent key is VERSION_MISMATCH.
+	KeepTtl bool `protobuf:"varint,7,opt,name=keep_ttl,json=keepTtl,proto3" json:"keep_ttl,omitempty"`
+	// See TxnWrite.KIND_PUT_EXPIRES_AT. 0 or absent: the put has no absolute expiry.
+	ExpiresAtMs   uint64 `protobuf:"varint,8,opt,name=expires_at_ms,json=expiresAtMs,proto3" json:"expires_at_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -642,6 +696,20 @@ func (x *PutRequest) GetIdentity() *WriteIdentity {
 		return x.Identity
 	}
 	return nil
+}
+
+func (x *PutRequest) GetKeepTtl() bool {
+	if x != nil {
+		return x.KeepTtl
+	}
+	return false
+}
+
+func (x *PutRequest) GetExpiresAtMs() uint64 {
+	if x != nil {
+		return x.ExpiresAtMs
+	}
+	return 0
 }
 
 type PutResponse struct {
@@ -964,15 +1032,26 @@ type ScanRequest struct {
 	// Requests the page's `count` instead of its entries. With a `limit` of 0, the page has as many keys as the node
 	// counts in a page's time.
 	CountOnly bool `protobuf:"varint,13,opt,name=count_only,json=countOnly,proto3" json:"count_only,omitempty"`
-	// The caller will delete these keys. The call fails with PERMISSION_DENIED unless it may write the whole range, so
-	// that a prefix delete is denied before it deletes anything.
+	// The call fails with PERMISSION_DENIED unless the caller may write the whole range.
 	ForDelete bool `protobuf:"varint,14,opt,name=for_delete,json=forDelete,proto3" json:"for_delete,omitempty"`
 	// Reads in this view. Any node serves the page, without NOT_LEADER. CONSISTENCY_STALE_OK is not allowed.
 	View []byte `protobuf:"bytes,15,opt,name=view,proto3" json:"view,omitempty"`
 	// For a first page without `view`: opens an implicit snapshot of `prefix` (see TxnRequest), and reads the page in it.
 	OpenSnapshot bool `protobuf:"varint,16,opt,name=open_snapshot,json=openSnapshot,proto3" json:"open_snapshot,omitempty"`
 	// With `open_snapshot`: the caller wants no more than `limit` keys in all, so a full page needs no `view`.
-	LimitIsTotal  bool `protobuf:"varint,17,opt,name=limit_is_total,json=limitIsTotal,proto3" json:"limit_is_total,omitempty"`
+	LimitIsTotal bool `protobuf:"varint,17,opt,name=limit_is_total,json=limitIsTotal,proto3" json:"limit_is_total,omitempty"`
+	// Reads one page of a listing, in which a caller can go forward and back. It is empty for the first page, and
+	// otherwise `ScanResponse.cursor` or `previous` of a listing with the same `prefix` and `reverse`. White space around
+	// it is ignored. It never expires, and cannot select keys outside the prefix and the bounds.
+	//
+	// `limit` is then the size of the whole page, 100 by default. A page may need several responses: repeat the request
+	// with `next_token` until that is empty. `count_only` is not allowed, and `limit_is_total` is ignored.
+	Cursor []byte `protobuf:"bytes,18,opt,name=cursor,proto3,oneof" json:"cursor,omitempty"`
+	// With a transaction view: keys that the transaction has written, and that the scan must therefore have. One that is
+	// not stored gets an empty value and no version. Keys outside the range are ignored.
+	AddedKeys [][]byte `protobuf:"bytes,19,rep,name=added_keys,json=addedKeys,proto3" json:"added_keys,omitempty"`
+	// Likewise: keys that the transaction has deleted. Both lists together have up to 1,000 keys.
+	RemovedKeys   [][]byte `protobuf:"bytes,20,rep,name=removed_keys,json=removedKeys,proto3" json:"removed_keys,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1126,6 +1205,27 @@ func (x *ScanRequest) GetLimitIsTotal() bool {
 	return false
 }
 
+func (x *ScanRequest) GetCursor() []byte {
+	if x != nil {
+		return x.Cursor
+	}
+	return nil
+}
+
+func (x *ScanRequest) GetAddedKeys() [][]byte {
+	if x != nil {
+		return x.AddedKeys
+	}
+	return nil
+}
+
+func (x *ScanRequest) GetRemovedKeys() [][]byte {
+	if x != nil {
+		return x.RemovedKeys
+	}
+	return nil
+}
+
 type ScanEntry struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Key     []byte                 `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
@@ -1206,7 +1306,13 @@ type ScanResponse struct {
 	// Present exactly if the page was read in a view.
 	Covered *KeyRange `protobuf:"bytes,4,opt,name=covered,proto3" json:"covered,omitempty"`
 	// With `open_snapshot`: the view for the following pages. Empty on the last page, whose snapshot the node has closed.
-	View          []byte `protobuf:"bytes,5,opt,name=view,proto3" json:"view,omitempty"`
+	View []byte `protobuf:"bytes,5,opt,name=view,proto3" json:"view,omitempty"`
+	// With `ScanRequest.cursor`: the cursors of the next and the previous page, as URL-safe text. Each is empty at its end
+	// of the listing. Those of the last response count.
+	Cursor   string `protobuf:"bytes,6,opt,name=cursor,proto3" json:"cursor,omitempty"`
+	Previous string `protobuf:"bytes,7,opt,name=previous,proto3" json:"previous,omitempty"`
+	// With `ScanRequest.cursor`: the page was read from its end. Reverse the entries of all its responses.
+	Backward      bool `protobuf:"varint,8,opt,name=backward,proto3" json:"backward,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1276,6 +1382,27 @@ func (x *ScanResponse) GetView() []byte {
 	return nil
 }
 
+func (x *ScanResponse) GetCursor() string {
+	if x != nil {
+		return x.Cursor
+	}
+	return ""
+}
+
+func (x *ScanResponse) GetPrevious() string {
+	if x != nil {
+		return x.Previous
+	}
+	return ""
+}
+
+func (x *ScanResponse) GetBackward() bool {
+	if x != nil {
+		return x.Backward
+	}
+	return false
+}
+
 // Checks and reads see the state before the writes. The writes are applied together, and only if all checks hold.
 // A transaction has up to 1,000 checks, reads, writes and unchanged ranges in all, and at most one write per key.
 type TxnRequest struct {
@@ -1287,7 +1414,7 @@ type TxnRequest struct {
 	// See PutRequest. Ignored in an OperationFrame, which has columns for it.
 	Identity *WriteIdentity `protobuf:"bytes,4,opt,name=identity,proto3" json:"identity,omitempty"`
 	// Makes the transaction wait for its turn at a lock. It must consist of a check that a key is absent, and a put of
-	// that key with a TTL. A cluster of 0.7.0 that is held below feature level 8 ignores this field.
+	// that key with a TTL.
 	Lock *LockWait `protobuf:"bytes,5,opt,name=lock,proto3" json:"lock,omitempty"`
 	// With only `reads`: gets the keys in this view. That locks nothing, and any node serves it, without NOT_LEADER.
 	// In a transaction view they return no expiry, which only a scan's range can protect. A snapshot allows nothing else,
@@ -1322,7 +1449,15 @@ type TxnRequest struct {
 	SnapshotPrefix []byte `protobuf:"bytes,15,opt,name=snapshot_prefix,json=snapshotPrefix,proto3" json:"snapshot_prefix,omitempty"`
 	// How a leader confirms that it still leads, wherever this request reads without a log entry. CONSISTENCY_STALE_OK
 	// is not allowed. A view does not remember it.
-	Consistency   Consistency `protobuf:"varint,14,opt,name=consistency,proto3,enum=norikv.v1.Consistency" json:"consistency,omitempty"`
+	Consistency Consistency `protobuf:"varint,14,opt,name=consistency,proto3,enum=norikv.v1.Consistency" json:"consistency,omitempty"`
+	// With only `reads`, and possibly `view` or `open_view`: they are the next keys of a list of any length, which the
+	// caller wants at one instant. The response has the first results that fit, and at least one. The caller sends the
+	// remaining keys in further requests. If there are any and the request has no view, the node opens an implicit
+	// snapshot for them, and returns it as `TxnResponse.view`.
+	GetMany GetMany `protobuf:"varint,16,opt,name=get_many,json=getMany,proto3,enum=norikv.v1.GetMany" json:"get_many,omitempty"`
+	// Makes the request one step of a range delete. It counts as a write, and nothing else is allowed beside it but
+	// `identity`.
+	DeleteRange   *DeleteRange `protobuf:"bytes,17,opt,name=delete_range,json=deleteRange,proto3" json:"delete_range,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1462,6 +1597,112 @@ func (x *TxnRequest) GetConsistency() Consistency {
 	return Consistency_CONSISTENCY_UNSPECIFIED
 }
 
+func (x *TxnRequest) GetGetMany() GetMany {
+	if x != nil {
+		return x.GetMany
+	}
+	return GetMany_GET_MANY_UNSPECIFIED
+}
+
+func (x *TxnRequest) GetDeleteRange() *DeleteRange {
+	if x != nil {
+		return x.DeleteRange
+	}
+	return nil
+}
+
+// Deletes the keys that a range had at one instant. A key that is written after that instant stays. Up to 1,000 keys
+// are deleted atomically, and more in steps.
+//
+// The first request has no `step`, and deletes nothing. The caller then sends each `TxnResponse.next_step` back, with
+// the same range and a new sequence, until that is empty. A request that is repeated with its identity counts once.
+// One write grant must cover the range.
+type DeleteRange struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// As in ScanRequest. Without any of them, all keys are deleted.
+	Prefix         []byte `protobuf:"bytes,1,opt,name=prefix,proto3" json:"prefix,omitempty"`
+	Start          []byte `protobuf:"bytes,2,opt,name=start,proto3,oneof" json:"start,omitempty"`
+	StartExclusive bool   `protobuf:"varint,3,opt,name=start_exclusive,json=startExclusive,proto3" json:"start_exclusive,omitempty"`
+	End            []byte `protobuf:"bytes,4,opt,name=end,proto3,oneof" json:"end,omitempty"`
+	EndInclusive   bool   `protobuf:"varint,5,opt,name=end_inclusive,json=endInclusive,proto3" json:"end_inclusive,omitempty"`
+	// Opaque, and valid on every node. It has up to 1.75 MiB.
+	Step          []byte `protobuf:"bytes,6,opt,name=step,proto3" json:"step,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DeleteRange) Reset() {
+	*x = DeleteRange{}
+	mi := &file_norikv_v1_kv_proto_msgTypes[15]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DeleteRange) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DeleteRange) ProtoMessage() {}
+
+func (x *DeleteRange) ProtoReflect() protoreflect.Message {
+	mi := &file_norikv_v1_kv_proto_msgTypes[15]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DeleteRange.ProtoReflect.Descriptor instead.
+func (*DeleteRange) Descriptor() ([]byte, []int) {
+	return file_norikv_v1_kv_proto_rawDescGZIP(), []int{15}
+}
+
+func (x *DeleteRange) GetPrefix() []byte {
+	if x != nil {
+		return x.Prefix
+	}
+	return nil
+}
+
+func (x *DeleteRange) GetStart() []byte {
+	if x != nil {
+		return x.Start
+	}
+	return nil
+}
+
+func (x *DeleteRange) GetStartExclusive() bool {
+	if x != nil {
+		return x.StartExclusive
+	}
+	return false
+}
+
+func (x *DeleteRange) GetEnd() []byte {
+	if x != nil {
+		return x.End
+	}
+	return nil
+}
+
+func (x *DeleteRange) GetEndInclusive() bool {
+	if x != nil {
+		return x.EndInclusive
+	}
+	return false
+}
+
+func (x *DeleteRange) GetStep() []byte {
+	if x != nil {
+		return x.Step
+	}
+	return nil
+}
+
 // One poll of a lock's queue. clients/locks.md has the protocol.
 type LockWait struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1479,7 +1720,7 @@ type LockWait struct {
 
 func (x *LockWait) Reset() {
 	*x = LockWait{}
-	mi := &file_norikv_v1_kv_proto_msgTypes[15]
+	mi := &file_norikv_v1_kv_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1491,7 +1732,7 @@ func (x *LockWait) String() string {
 func (*LockWait) ProtoMessage() {}
 
 func (x *LockWait) ProtoReflect() protoreflect.Message {
-	mi := &file_norikv_v1_kv_proto_msgTypes[15]
+	mi := &file_norikv_v1_kv_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1504,7 +1745,7 @@ func (x *LockWait) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LockWait.ProtoReflect.Descriptor instead.
 func (*LockWait) Descriptor() ([]byte, []int) {
-	return file_norikv_v1_kv_proto_rawDescGZIP(), []int{15}
+	return file_norikv_v1_kv_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *LockWait) GetWaiter() []byte {
@@ -1546,7 +1787,7 @@ type TxnCheck struct {
 
 func (x *TxnCheck) Reset() {
 	*x = TxnCheck{}
-	mi := &file_norikv_v1_kv_proto_msgTypes[16]
+	mi := &file_norikv_v1_kv_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1558,7 +1799,7 @@ func (x *TxnCheck) String() string {
 func (*TxnCheck) ProtoMessage() {}
 
 func (x *TxnCheck) ProtoReflect() protoreflect.Message {
-	mi := &file_norikv_v1_kv_proto_msgTypes[16]
+	mi := &file_norikv_v1_kv_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1571,7 +1812,7 @@ func (x *TxnCheck) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TxnCheck.ProtoReflect.Descriptor instead.
 func (*TxnCheck) Descriptor() ([]byte, []int) {
-	return file_norikv_v1_kv_proto_rawDescGZIP(), []int{16}
+	return file_norikv_v1_kv_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *TxnCheck) GetKind() TxnCheck_Kind {
@@ -1618,7 +1859,7 @@ type TxnWrite struct {
 
 func (x *TxnWrite) Reset() {
 	*x = TxnWrite{}
-	mi := &file_norikv_v1_kv_proto_msgTypes[17]
+	mi := &file_norikv_v1_kv_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1630,7 +1871,7 @@ func (x *TxnWrite) String() string {
 func (*TxnWrite) ProtoMessage() {}
 
 func (x *TxnWrite) ProtoReflect() protoreflect.Message {
-	mi := &file_norikv_v1_kv_proto_msgTypes[17]
+	mi := &file_norikv_v1_kv_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1643,7 +1884,7 @@ func (x *TxnWrite) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TxnWrite.ProtoReflect.Descriptor instead.
 func (*TxnWrite) Descriptor() ([]byte, []int) {
-	return file_norikv_v1_kv_proto_rawDescGZIP(), []int{17}
+	return file_norikv_v1_kv_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *TxnWrite) GetKind() TxnWrite_Kind {
@@ -1710,15 +1951,19 @@ type TxnResponse struct {
 	Reads []*GetResponse `protobuf:"bytes,2,rep,name=reads,proto3" json:"reads,omitempty"`
 	// One per write, in the order of the request.
 	Writes []*TxnWriteResult `protobuf:"bytes,3,rep,name=writes,proto3" json:"writes,omitempty"`
-	// The view that `open_view` has opened.
-	View          []byte `protobuf:"bytes,4,opt,name=view,proto3" json:"view,omitempty"`
+	// The view that `open_view` or `get_many` has opened.
+	View []byte `protobuf:"bytes,4,opt,name=view,proto3" json:"view,omitempty"`
+	// For `delete_range`: the number of keys that this request has deleted.
+	Deleted uint32 `protobuf:"varint,5,opt,name=deleted,proto3" json:"deleted,omitempty"`
+	// For `delete_range`: the `step` of the next request. Empty: the range is deleted.
+	NextStep      []byte `protobuf:"bytes,6,opt,name=next_step,json=nextStep,proto3" json:"next_step,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *TxnResponse) Reset() {
 	*x = TxnResponse{}
-	mi := &file_norikv_v1_kv_proto_msgTypes[18]
+	mi := &file_norikv_v1_kv_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1730,7 +1975,7 @@ func (x *TxnResponse) String() string {
 func (*TxnResponse) ProtoMessage() {}
 
 func (x *TxnResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_norikv_v1_kv_proto_msgTypes[18]
+	mi := &file_norikv_v1_kv_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1743,7 +1988,7 @@ func (x *TxnResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TxnResponse.ProtoReflect.Descriptor instead.
 func (*TxnResponse) Descriptor() ([]byte, []int) {
-	return file_norikv_v1_kv_proto_rawDescGZIP(), []int{18}
+	return file_norikv_v1_kv_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *TxnResponse) GetFailure() *TxnFailure {
@@ -1774,6 +2019,20 @@ func (x *TxnResponse) GetView() []byte {
 	return nil
 }
 
+func (x *TxnResponse) GetDeleted() uint32 {
+	if x != nil {
+		return x.Deleted
+	}
+	return 0
+}
+
+func (x *TxnResponse) GetNextStep() []byte {
+	if x != nil {
+		return x.NextStep
+	}
+	return nil
+}
+
 // The first condition that did not hold. Checks are evaluated before writes.
 type TxnFailure struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
@@ -1791,7 +2050,7 @@ type TxnFailure struct {
 
 func (x *TxnFailure) Reset() {
 	*x = TxnFailure{}
-	mi := &file_norikv_v1_kv_proto_msgTypes[19]
+	mi := &file_norikv_v1_kv_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1803,7 +2062,7 @@ func (x *TxnFailure) String() string {
 func (*TxnFailure) ProtoMessage() {}
 
 func (x *TxnFailure) ProtoReflect() protoreflect.Message {
-	mi := &file_norikv_v1_kv_proto_msgTypes[19]
+	mi := &file_norikv_v1_kv_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1816,7 +2075,7 @@ func (x *TxnFailure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TxnFailure.ProtoReflect.Descriptor instead.
 func (*TxnFailure) Descriptor() ([]byte, []int) {
-	return file_norikv_v1_kv_proto_rawDescGZIP(), []int{19}
+	return file_norikv_v1_kv_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *TxnFailure) GetReason() TxnFailure_Reason {
@@ -1870,7 +2129,7 @@ type TxnWriteResult struct {
 
 func (x *TxnWriteResult) Reset() {
 	*x = TxnWriteResult{}
-	mi := &file_norikv_v1_kv_proto_msgTypes[20]
+	mi := &file_norikv_v1_kv_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1882,7 +2141,7 @@ func (x *TxnWriteResult) String() string {
 func (*TxnWriteResult) ProtoMessage() {}
 
 func (x *TxnWriteResult) ProtoReflect() protoreflect.Message {
-	mi := &file_norikv_v1_kv_proto_msgTypes[20]
+	mi := &file_norikv_v1_kv_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1895,7 +2154,7 @@ func (x *TxnWriteResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TxnWriteResult.ProtoReflect.Descriptor instead.
 func (*TxnWriteResult) Descriptor() ([]byte, []int) {
-	return file_norikv_v1_kv_proto_rawDescGZIP(), []int{20}
+	return file_norikv_v1_kv_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *TxnWriteResult) GetVersion() *Version {
@@ -1951,7 +2210,7 @@ type WatchRequest struct {
 
 func (x *WatchRequest) Reset() {
 	*x = WatchRequest{}
-	mi := &file_norikv_v1_kv_proto_msgTypes[21]
+	mi := &file_norikv_v1_kv_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1963,7 +2222,7 @@ func (x *WatchRequest) String() string {
 func (*WatchRequest) ProtoMessage() {}
 
 func (x *WatchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_norikv_v1_kv_proto_msgTypes[21]
+	mi := &file_norikv_v1_kv_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1976,7 +2235,7 @@ func (x *WatchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchRequest.ProtoReflect.Descriptor instead.
 func (*WatchRequest) Descriptor() ([]byte, []int) {
-	return file_norikv_v1_kv_proto_rawDescGZIP(), []int{21}
+	return file_norikv_v1_kv_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *WatchRequest) GetKeys() [][]byte {
@@ -2061,12 +2320,11 @@ type WatchResponse struct {
 	// The position within the initial state after these changes. Only a response without `cursor` has it, and none before
 	// the node has its starting positions. A caller that keeps what it has received passes the latest one as
 	// `WatchRequest.cursor`, and the initial state continues without `reset`. A response with `reset` voids earlier ones.
-	// If the initial state cannot continue, it starts over with `reset`. Only a node of 0.7.0 fails with COMPACTED
-	// instead; the caller then watches again with `initial` and no cursor.
+	// If the initial state cannot continue, it starts over with `reset`.
 	Resume string `protobuf:"bytes,13,opt,name=resume,proto3" json:"resume,omitempty"`
 	// Transactions arrive whole: after each response with a cursor, the caller has all or none of a transaction's watched
-	// changes. Set if all watched keys are in one Raft group. Otherwise it needs feature level 15, and no `partial`.
-	// A transaction can still arrive in parts if it began before that level, before a watch without `initial` started,
+	// changes. Set if all watched keys are in one Raft group. Otherwise it needs a watch without `partial`.
+	// A transaction can still arrive in parts if it began before feature level 15, before a watch without `initial` started,
 	// or before the watch resumed from a cursor whose response lacked this flag.
 	Whole         bool `protobuf:"varint,14,opt,name=whole,proto3" json:"whole,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -2075,7 +2333,7 @@ type WatchResponse struct {
 
 func (x *WatchResponse) Reset() {
 	*x = WatchResponse{}
-	mi := &file_norikv_v1_kv_proto_msgTypes[22]
+	mi := &file_norikv_v1_kv_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2087,7 +2345,7 @@ func (x *WatchResponse) String() string {
 func (*WatchResponse) ProtoMessage() {}
 
 func (x *WatchResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_norikv_v1_kv_proto_msgTypes[22]
+	mi := &file_norikv_v1_kv_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2100,7 +2358,7 @@ func (x *WatchResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchResponse.ProtoReflect.Descriptor instead.
 func (*WatchResponse) Descriptor() ([]byte, []int) {
-	return file_norikv_v1_kv_proto_rawDescGZIP(), []int{22}
+	return file_norikv_v1_kv_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *WatchResponse) GetKinds() []byte {
@@ -2210,8 +2468,8 @@ type OperationFrame struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The caller chooses IDs, which must be unique among its in-flight operations on the stream. A unary call can use 0.
 	FirstId uint32 `protobuf:"varint,1,opt,name=first_id,json=firstId,proto3" json:"first_id,omitempty"`
-	// One byte per row: 1 get, 2 put, 3 delete, 4 scan, 5 transaction with writes, 6 read-only transaction. Kinds 2, 3
-	// and 5 are write rows. A node whose ClusterView has `protocol_revision` 0 rejects a frame with kinds 5 or 6.
+	// One byte per row: 1 get, 2 put, 3 delete, 4 scan, 5 transaction that writes, 6 read-only transaction, 7 put that
+	// keeps the TTL, 8 put with an absolute expiry. Kinds 2, 7 and 8 are put rows. They and kinds 3 and 5 are write rows.
 	Kinds []byte `protobuf:"bytes,2,opt,name=kinds,proto3" json:"kinds,omitempty"`
 	// One per row. Empty for a scan. For a transaction, any one of its keys, or any byte if it has none; it does not
 	// affect the result.
@@ -2230,7 +2488,8 @@ type OperationFrame struct {
 	Floor     float64   `protobuf:"fixed64,9,opt,name=floor,proto3" json:"floor,omitempty"`
 	// One per write row: milliseconds since the first attempt. 0 for the first attempt, at least 1 for a retry.
 	AgesMs []uint32 `protobuf:"varint,10,rep,packed,name=ages_ms,json=agesMs,proto3" json:"ages_ms,omitempty"`
-	// Sparse: rows with a time to live, and their TTLs in milliseconds. 0 means no expiry.
+	// Sparse: rows with a time to live, and their TTLs in milliseconds. 0 means no expiry. Every row of kind 8 is
+	// listed, with its expiry as in TxnWrite.
 	TtlRows []uint32  `protobuf:"varint,11,rep,packed,name=ttl_rows,json=ttlRows,proto3" json:"ttl_rows,omitempty"`
 	TtlsMs  []float64 `protobuf:"fixed64,12,rep,packed,name=ttls_ms,json=ttlsMs,proto3" json:"ttls_ms,omitempty"`
 	// Sparse: put rows whose key must not exist.
@@ -2239,8 +2498,10 @@ type OperationFrame struct {
 	IfVersionRows    []uint32  `protobuf:"varint,14,rep,packed,name=if_version_rows,json=ifVersionRows,proto3" json:"if_version_rows,omitempty"`
 	IfVersionTerms   []float64 `protobuf:"fixed64,15,rep,packed,name=if_version_terms,json=ifVersionTerms,proto3" json:"if_version_terms,omitempty"`
 	IfVersionIndexes []float64 `protobuf:"fixed64,16,rep,packed,name=if_version_indexes,json=ifVersionIndexes,proto3" json:"if_version_indexes,omitempty"`
-	// Sparse: atomic batches of write rows, as first row and row count, ascending and without overlap. All keys of a
-	// batch must be in one shard. If one row fails, all rows of the batch fail with the same error.
+	// Sparse: atomic batches of write rows, as first row and row count, ascending and without overlap. If one row
+	// fails, all rows of the batch fail with the same error. The last write of a key counts, and conditions refer to the
+	// state before the batch. A batch with several hash tags, or with rows of kind 7 or 8, runs as a transaction, and so
+	// has up to 1,000 writes and conditions. The leader of its highest shard serves it without forwarding.
 	AtomicStarts []uint32 `protobuf:"varint,17,rep,packed,name=atomic_starts,json=atomicStarts,proto3" json:"atomic_starts,omitempty"`
 	AtomicCounts []uint32 `protobuf:"varint,18,rep,packed,name=atomic_counts,json=atomicCounts,proto3" json:"atomic_counts,omitempty"`
 	// IDs of earlier operations on this stream to cancel. Each still gets exactly one result: CANCELLED, or its normal
@@ -2261,7 +2522,7 @@ type OperationFrame struct {
 
 func (x *OperationFrame) Reset() {
 	*x = OperationFrame{}
-	mi := &file_norikv_v1_kv_proto_msgTypes[23]
+	mi := &file_norikv_v1_kv_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2273,7 +2534,7 @@ func (x *OperationFrame) String() string {
 func (*OperationFrame) ProtoMessage() {}
 
 func (x *OperationFrame) ProtoReflect() protoreflect.Message {
-	mi := &file_norikv_v1_kv_proto_msgTypes[23]
+	mi := &file_norikv_v1_kv_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2286,7 +2547,7 @@ func (x *OperationFrame) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OperationFrame.ProtoReflect.Descriptor instead.
 func (*OperationFrame) Descriptor() ([]byte, []int) {
-	return file_norikv_v1_kv_proto_rawDescGZIP(), []int{23}
+	return file_norikv_v1_kv_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *OperationFrame) GetFirstId() uint32 {
@@ -2492,7 +2753,7 @@ type ResultFrame struct {
 
 func (x *ResultFrame) Reset() {
 	*x = ResultFrame{}
-	mi := &file_norikv_v1_kv_proto_msgTypes[24]
+	mi := &file_norikv_v1_kv_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2504,7 +2765,7 @@ func (x *ResultFrame) String() string {
 func (*ResultFrame) ProtoMessage() {}
 
 func (x *ResultFrame) ProtoReflect() protoreflect.Message {
-	mi := &file_norikv_v1_kv_proto_msgTypes[24]
+	mi := &file_norikv_v1_kv_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2517,7 +2778,7 @@ func (x *ResultFrame) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResultFrame.ProtoReflect.Descriptor instead.
 func (*ResultFrame) Descriptor() ([]byte, []int) {
-	return file_norikv_v1_kv_proto_rawDescGZIP(), []int{24}
+	return file_norikv_v1_kv_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *ResultFrame) GetIds() []uint32 {
@@ -2627,7 +2888,7 @@ const file_norikv_v1_kv_proto_rawDesc = "" +
 	"\x11CloseViewResponse\"2\n" +
 	"\bKeyRange\x12\x14\n" +
 	"\x05start\x18\x01 \x01(\fR\x05start\x12\x10\n" +
-	"\x03end\x18\x02 \x01(\fR\x03end\"\xd1\x01\n" +
+	"\x03end\x18\x02 \x01(\fR\x03end\"\x90\x02\n" +
 	"\n" +
 	"PutRequest\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\fR\x03key\x12\x14\n" +
@@ -2636,7 +2897,9 @@ const file_norikv_v1_kv_proto_rawDesc = "" +
 	"\tif_absent\x18\x04 \x01(\bR\bifAbsent\x121\n" +
 	"\n" +
 	"if_version\x18\x05 \x01(\v2\x12.norikv.v1.VersionR\tifVersion\x124\n" +
-	"\bidentity\x18\x06 \x01(\v2\x18.norikv.v1.WriteIdentityR\bidentity\";\n" +
+	"\bidentity\x18\x06 \x01(\v2\x18.norikv.v1.WriteIdentityR\bidentity\x12\x19\n" +
+	"\bkeep_ttl\x18\a \x01(\bR\akeepTtl\x12\"\n" +
+	"\rexpires_at_ms\x18\b \x01(\x04R\vexpiresAtMs\";\n" +
 	"\vPutResponse\x12,\n" +
 	"\aversion\x18\x01 \x01(\v2\x12.norikv.v1.VersionR\aversion\"\x82\x01\n" +
 	"\n" +
@@ -2656,7 +2919,7 @@ const file_norikv_v1_kv_proto_rawDesc = "" +
 	"\bidentity\x18\x03 \x01(\v2\x18.norikv.v1.WriteIdentityR\bidentity\"X\n" +
 	"\x0eDeleteResponse\x12\x18\n" +
 	"\adeleted\x18\x01 \x01(\bR\adeleted\x12,\n" +
-	"\aversion\x18\x02 \x01(\v2\x12.norikv.v1.VersionR\aversion\"\xbc\x04\n" +
+	"\aversion\x18\x02 \x01(\v2\x12.norikv.v1.VersionR\aversion\"\xa6\x05\n" +
 	"\vScanRequest\x12\x16\n" +
 	"\x06prefix\x18\x01 \x01(\fR\x06prefix\x12\x19\n" +
 	"\x05start\x18\x02 \x01(\fH\x00R\x05start\x88\x01\x01\x12'\n" +
@@ -2678,22 +2941,30 @@ const file_norikv_v1_kv_proto_rawDesc = "" +
 	"for_delete\x18\x0e \x01(\bR\tforDelete\x12\x12\n" +
 	"\x04view\x18\x0f \x01(\fR\x04view\x12#\n" +
 	"\ropen_snapshot\x18\x10 \x01(\bR\fopenSnapshot\x12$\n" +
-	"\x0elimit_is_total\x18\x11 \x01(\bR\flimitIsTotalB\b\n" +
+	"\x0elimit_is_total\x18\x11 \x01(\bR\flimitIsTotal\x12\x1b\n" +
+	"\x06cursor\x18\x12 \x01(\fH\x02R\x06cursor\x88\x01\x01\x12\x1d\n" +
+	"\n" +
+	"added_keys\x18\x13 \x03(\fR\taddedKeys\x12!\n" +
+	"\fremoved_keys\x18\x14 \x03(\fR\vremovedKeysB\b\n" +
 	"\x06_startB\x06\n" +
-	"\x04_end\"\x9c\x01\n" +
+	"\x04_endB\t\n" +
+	"\a_cursor\"\x9c\x01\n" +
 	"\tScanEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\fR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\fR\x05value\x12,\n" +
 	"\aversion\x18\x03 \x01(\v2\x12.norikv.v1.VersionR\aversion\x12'\n" +
 	"\rexpires_at_ms\x18\x04 \x01(\x04H\x00R\vexpiresAtMs\x88\x01\x01B\x10\n" +
-	"\x0e_expires_at_ms\"\xb6\x01\n" +
+	"\x0e_expires_at_ms\"\x86\x02\n" +
 	"\fScanResponse\x12.\n" +
 	"\aentries\x18\x01 \x03(\v2\x14.norikv.v1.ScanEntryR\aentries\x12\x1d\n" +
 	"\n" +
 	"next_token\x18\x02 \x01(\fR\tnextToken\x12\x14\n" +
 	"\x05count\x18\x03 \x01(\x04R\x05count\x12-\n" +
 	"\acovered\x18\x04 \x01(\v2\x13.norikv.v1.KeyRangeR\acovered\x12\x12\n" +
-	"\x04view\x18\x05 \x01(\fR\x04view\"\xc3\x04\n" +
+	"\x04view\x18\x05 \x01(\fR\x04view\x12\x16\n" +
+	"\x06cursor\x18\x06 \x01(\tR\x06cursor\x12\x1a\n" +
+	"\bprevious\x18\a \x01(\tR\bprevious\x12\x1a\n" +
+	"\bbackward\x18\b \x01(\bR\bbackward\"\xad\x05\n" +
 	"\n" +
 	"TxnRequest\x12+\n" +
 	"\x06checks\x18\x01 \x03(\v2\x13.norikv.v1.TxnCheckR\x06checks\x12\x14\n" +
@@ -2713,7 +2984,18 @@ const file_norikv_v1_kv_proto_rawDesc = "" +
 	"\x03run\x18\f \x01(\rR\x03run\x12\x1c\n" +
 	"\tcontended\x18\r \x01(\fR\tcontended\x12'\n" +
 	"\x0fsnapshot_prefix\x18\x0f \x01(\fR\x0esnapshotPrefix\x128\n" +
-	"\vconsistency\x18\x0e \x01(\x0e2\x16.norikv.v1.ConsistencyR\vconsistency\"i\n" +
+	"\vconsistency\x18\x0e \x01(\x0e2\x16.norikv.v1.ConsistencyR\vconsistency\x12-\n" +
+	"\bget_many\x18\x10 \x01(\x0e2\x12.norikv.v1.GetManyR\agetMany\x129\n" +
+	"\fdelete_range\x18\x11 \x01(\v2\x16.norikv.v1.DeleteRangeR\vdeleteRange\"\xcb\x01\n" +
+	"\vDeleteRange\x12\x16\n" +
+	"\x06prefix\x18\x01 \x01(\fR\x06prefix\x12\x19\n" +
+	"\x05start\x18\x02 \x01(\fH\x00R\x05start\x88\x01\x01\x12'\n" +
+	"\x0fstart_exclusive\x18\x03 \x01(\bR\x0estartExclusive\x12\x15\n" +
+	"\x03end\x18\x04 \x01(\fH\x01R\x03end\x88\x01\x01\x12#\n" +
+	"\rend_inclusive\x18\x05 \x01(\bR\fendInclusive\x12\x12\n" +
+	"\x04step\x18\x06 \x01(\fR\x04stepB\b\n" +
+	"\x06_startB\x06\n" +
+	"\x04_end\"i\n" +
 	"\bLockWait\x12\x16\n" +
 	"\x06waiter\x18\x01 \x01(\fR\x06waiter\x12\x16\n" +
 	"\x06ticket\x18\x02 \x01(\x04R\x06ticket\x12\x17\n" +
@@ -2747,12 +3029,14 @@ const file_norikv_v1_kv_proto_rawDesc = "" +
 	"\x11KIND_PUT_KEEP_TTL\x10\x05\x12\x17\n" +
 	"\x13KIND_PUT_EXPIRES_AT\x10\x06B\x06\n" +
 	"\x04_minB\x06\n" +
-	"\x04_max\"\xb3\x01\n" +
+	"\x04_max\"\xea\x01\n" +
 	"\vTxnResponse\x12/\n" +
 	"\afailure\x18\x01 \x01(\v2\x15.norikv.v1.TxnFailureR\afailure\x12,\n" +
 	"\x05reads\x18\x02 \x03(\v2\x16.norikv.v1.GetResponseR\x05reads\x121\n" +
 	"\x06writes\x18\x03 \x03(\v2\x19.norikv.v1.TxnWriteResultR\x06writes\x12\x12\n" +
-	"\x04view\x18\x04 \x01(\fR\x04view\"\xb0\x02\n" +
+	"\x04view\x18\x04 \x01(\fR\x04view\x12\x18\n" +
+	"\adeleted\x18\x05 \x01(\rR\adeleted\x12\x1b\n" +
+	"\tnext_step\x18\x06 \x01(\fR\bnextStep\"\xb0\x02\n" +
 	"\n" +
 	"TxnFailure\x124\n" +
 	"\x06reason\x18\x01 \x01(\x0e2\x1c.norikv.v1.TxnFailure.ReasonR\x06reason\x12\x14\n" +
@@ -2848,7 +3132,11 @@ const file_norikv_v1_kv_proto_rawDesc = "" +
 	"\bViewKind\x12\x19\n" +
 	"\x15VIEW_KIND_UNSPECIFIED\x10\x00\x12\x16\n" +
 	"\x12VIEW_KIND_SNAPSHOT\x10\x01\x12\x19\n" +
-	"\x15VIEW_KIND_TRANSACTION\x10\x02*s\n" +
+	"\x15VIEW_KIND_TRANSACTION\x10\x02*I\n" +
+	"\aGetMany\x12\x18\n" +
+	"\x14GET_MANY_UNSPECIFIED\x10\x00\x12\x11\n" +
+	"\rGET_MANY_KEEP\x10\x01\x12\x11\n" +
+	"\rGET_MANY_LAST\x10\x02*s\n" +
 	"\bNodeRole\x12\x19\n" +
 	"\x15NODE_ROLE_UNSPECIFIED\x10\x00\x12\x14\n" +
 	"\x10NODE_ROLE_LEADER\x10\x01\x12\x16\n" +
@@ -2879,102 +3167,106 @@ func file_norikv_v1_kv_proto_rawDescGZIP() []byte {
 	return file_norikv_v1_kv_proto_rawDescData
 }
 
-var file_norikv_v1_kv_proto_enumTypes = make([]protoimpl.EnumInfo, 5)
-var file_norikv_v1_kv_proto_msgTypes = make([]protoimpl.MessageInfo, 25)
+var file_norikv_v1_kv_proto_enumTypes = make([]protoimpl.EnumInfo, 6)
+var file_norikv_v1_kv_proto_msgTypes = make([]protoimpl.MessageInfo, 26)
 var file_norikv_v1_kv_proto_goTypes = []any{
 	(ViewKind)(0),             // 0: norikv.v1.ViewKind
-	(NodeRole)(0),             // 1: norikv.v1.NodeRole
-	(TxnCheck_Kind)(0),        // 2: norikv.v1.TxnCheck.Kind
-	(TxnWrite_Kind)(0),        // 3: norikv.v1.TxnWrite.Kind
-	(TxnFailure_Reason)(0),    // 4: norikv.v1.TxnFailure.Reason
-	(*OpenViewRequest)(nil),   // 5: norikv.v1.OpenViewRequest
-	(*OpenViewResponse)(nil),  // 6: norikv.v1.OpenViewResponse
-	(*CloseViewRequest)(nil),  // 7: norikv.v1.CloseViewRequest
-	(*CloseViewResponse)(nil), // 8: norikv.v1.CloseViewResponse
-	(*KeyRange)(nil),          // 9: norikv.v1.KeyRange
-	(*PutRequest)(nil),        // 10: norikv.v1.PutRequest
-	(*PutResponse)(nil),       // 11: norikv.v1.PutResponse
-	(*GetRequest)(nil),        // 12: norikv.v1.GetRequest
-	(*GetResponse)(nil),       // 13: norikv.v1.GetResponse
-	(*DeleteRequest)(nil),     // 14: norikv.v1.DeleteRequest
-	(*DeleteResponse)(nil),    // 15: norikv.v1.DeleteResponse
-	(*ScanRequest)(nil),       // 16: norikv.v1.ScanRequest
-	(*ScanEntry)(nil),         // 17: norikv.v1.ScanEntry
-	(*ScanResponse)(nil),      // 18: norikv.v1.ScanResponse
-	(*TxnRequest)(nil),        // 19: norikv.v1.TxnRequest
-	(*LockWait)(nil),          // 20: norikv.v1.LockWait
-	(*TxnCheck)(nil),          // 21: norikv.v1.TxnCheck
-	(*TxnWrite)(nil),          // 22: norikv.v1.TxnWrite
-	(*TxnResponse)(nil),       // 23: norikv.v1.TxnResponse
-	(*TxnFailure)(nil),        // 24: norikv.v1.TxnFailure
-	(*TxnWriteResult)(nil),    // 25: norikv.v1.TxnWriteResult
-	(*WatchRequest)(nil),      // 26: norikv.v1.WatchRequest
-	(*WatchResponse)(nil),     // 27: norikv.v1.WatchResponse
-	(*OperationFrame)(nil),    // 28: norikv.v1.OperationFrame
-	(*ResultFrame)(nil),       // 29: norikv.v1.ResultFrame
-	(Consistency)(0),          // 30: norikv.v1.Consistency
-	(*Version)(nil),           // 31: norikv.v1.Version
-	(*WriteIdentity)(nil),     // 32: norikv.v1.WriteIdentity
-	(*ErrorDetail)(nil),       // 33: norikv.v1.ErrorDetail
+	(GetMany)(0),              // 1: norikv.v1.GetMany
+	(NodeRole)(0),             // 2: norikv.v1.NodeRole
+	(TxnCheck_Kind)(0),        // 3: norikv.v1.TxnCheck.Kind
+	(TxnWrite_Kind)(0),        // 4: norikv.v1.TxnWrite.Kind
+	(TxnFailure_Reason)(0),    // 5: norikv.v1.TxnFailure.Reason
+	(*OpenViewRequest)(nil),   // 6: norikv.v1.OpenViewRequest
+	(*OpenViewResponse)(nil),  // 7: norikv.v1.OpenViewResponse
+	(*CloseViewRequest)(nil),  // 8: norikv.v1.CloseViewRequest
+	(*CloseViewResponse)(nil), // 9: norikv.v1.CloseViewResponse
+	(*KeyRange)(nil),          // 10: norikv.v1.KeyRange
+	(*PutRequest)(nil),        // 11: norikv.v1.PutRequest
+	(*PutResponse)(nil),       // 12: norikv.v1.PutResponse
+	(*GetRequest)(nil),        // 13: norikv.v1.GetRequest
+	(*GetResponse)(nil),       // 14: norikv.v1.GetResponse
+	(*DeleteRequest)(nil),     // 15: norikv.v1.DeleteRequest
+	(*DeleteResponse)(nil),    // 16: norikv.v1.DeleteResponse
+	(*ScanRequest)(nil),       // 17: norikv.v1.ScanRequest
+	(*ScanEntry)(nil),         // 18: norikv.v1.ScanEntry
+	(*ScanResponse)(nil),      // 19: norikv.v1.ScanResponse
+	(*TxnRequest)(nil),        // 20: norikv.v1.TxnRequest
+	(*DeleteRange)(nil),       // 21: norikv.v1.DeleteRange
+	(*LockWait)(nil),          // 22: norikv.v1.LockWait
+	(*TxnCheck)(nil),          // 23: norikv.v1.TxnCheck
+	(*TxnWrite)(nil),          // 24: norikv.v1.TxnWrite
+	(*TxnResponse)(nil),       // 25: norikv.v1.TxnResponse
+	(*TxnFailure)(nil),        // 26: norikv.v1.TxnFailure
+	(*TxnWriteResult)(nil),    // 27: norikv.v1.TxnWriteResult
+	(*WatchRequest)(nil),      // 28: norikv.v1.WatchRequest
+	(*WatchResponse)(nil),     // 29: norikv.v1.WatchResponse
+	(*OperationFrame)(nil),    // 30: norikv.v1.OperationFrame
+	(*ResultFrame)(nil),       // 31: norikv.v1.ResultFrame
+	(Consistency)(0),          // 32: norikv.v1.Consistency
+	(*Version)(nil),           // 33: norikv.v1.Version
+	(*WriteIdentity)(nil),     // 34: norikv.v1.WriteIdentity
+	(*ErrorDetail)(nil),       // 35: norikv.v1.ErrorDetail
 }
 var file_norikv_v1_kv_proto_depIdxs = []int32{
 	0,  // 0: norikv.v1.OpenViewRequest.kind:type_name -> norikv.v1.ViewKind
-	30, // 1: norikv.v1.OpenViewRequest.consistency:type_name -> norikv.v1.Consistency
-	31, // 2: norikv.v1.PutRequest.if_version:type_name -> norikv.v1.Version
-	32, // 3: norikv.v1.PutRequest.identity:type_name -> norikv.v1.WriteIdentity
-	31, // 4: norikv.v1.PutResponse.version:type_name -> norikv.v1.Version
-	30, // 5: norikv.v1.GetRequest.consistency:type_name -> norikv.v1.Consistency
-	31, // 6: norikv.v1.GetResponse.version:type_name -> norikv.v1.Version
-	31, // 7: norikv.v1.DeleteRequest.if_version:type_name -> norikv.v1.Version
-	32, // 8: norikv.v1.DeleteRequest.identity:type_name -> norikv.v1.WriteIdentity
-	31, // 9: norikv.v1.DeleteResponse.version:type_name -> norikv.v1.Version
-	30, // 10: norikv.v1.ScanRequest.consistency:type_name -> norikv.v1.Consistency
-	31, // 11: norikv.v1.ScanEntry.version:type_name -> norikv.v1.Version
-	17, // 12: norikv.v1.ScanResponse.entries:type_name -> norikv.v1.ScanEntry
-	9,  // 13: norikv.v1.ScanResponse.covered:type_name -> norikv.v1.KeyRange
-	21, // 14: norikv.v1.TxnRequest.checks:type_name -> norikv.v1.TxnCheck
-	22, // 15: norikv.v1.TxnRequest.writes:type_name -> norikv.v1.TxnWrite
-	32, // 16: norikv.v1.TxnRequest.identity:type_name -> norikv.v1.WriteIdentity
-	20, // 17: norikv.v1.TxnRequest.lock:type_name -> norikv.v1.LockWait
-	9,  // 18: norikv.v1.TxnRequest.unchanged:type_name -> norikv.v1.KeyRange
+	32, // 1: norikv.v1.OpenViewRequest.consistency:type_name -> norikv.v1.Consistency
+	33, // 2: norikv.v1.PutRequest.if_version:type_name -> norikv.v1.Version
+	34, // 3: norikv.v1.PutRequest.identity:type_name -> norikv.v1.WriteIdentity
+	33, // 4: norikv.v1.PutResponse.version:type_name -> norikv.v1.Version
+	32, // 5: norikv.v1.GetRequest.consistency:type_name -> norikv.v1.Consistency
+	33, // 6: norikv.v1.GetResponse.version:type_name -> norikv.v1.Version
+	33, // 7: norikv.v1.DeleteRequest.if_version:type_name -> norikv.v1.Version
+	34, // 8: norikv.v1.DeleteRequest.identity:type_name -> norikv.v1.WriteIdentity
+	33, // 9: norikv.v1.DeleteResponse.version:type_name -> norikv.v1.Version
+	32, // 10: norikv.v1.ScanRequest.consistency:type_name -> norikv.v1.Consistency
+	33, // 11: norikv.v1.ScanEntry.version:type_name -> norikv.v1.Version
+	18, // 12: norikv.v1.ScanResponse.entries:type_name -> norikv.v1.ScanEntry
+	10, // 13: norikv.v1.ScanResponse.covered:type_name -> norikv.v1.KeyRange
+	23, // 14: norikv.v1.TxnRequest.checks:type_name -> norikv.v1.TxnCheck
+	24, // 15: norikv.v1.TxnRequest.writes:type_name -> norikv.v1.TxnWrite
+	34, // 16: norikv.v1.TxnRequest.identity:type_name -> norikv.v1.WriteIdentity
+	22, // 17: norikv.v1.TxnRequest.lock:type_name -> norikv.v1.LockWait
+	10, // 18: norikv.v1.TxnRequest.unchanged:type_name -> norikv.v1.KeyRange
 	0,  // 19: norikv.v1.TxnRequest.open_view:type_name -> norikv.v1.ViewKind
-	30, // 20: norikv.v1.TxnRequest.consistency:type_name -> norikv.v1.Consistency
-	2,  // 21: norikv.v1.TxnCheck.kind:type_name -> norikv.v1.TxnCheck.Kind
-	31, // 22: norikv.v1.TxnCheck.version:type_name -> norikv.v1.Version
-	3,  // 23: norikv.v1.TxnWrite.kind:type_name -> norikv.v1.TxnWrite.Kind
-	24, // 24: norikv.v1.TxnResponse.failure:type_name -> norikv.v1.TxnFailure
-	13, // 25: norikv.v1.TxnResponse.reads:type_name -> norikv.v1.GetResponse
-	25, // 26: norikv.v1.TxnResponse.writes:type_name -> norikv.v1.TxnWriteResult
-	4,  // 27: norikv.v1.TxnFailure.reason:type_name -> norikv.v1.TxnFailure.Reason
-	31, // 28: norikv.v1.TxnFailure.current:type_name -> norikv.v1.Version
-	31, // 29: norikv.v1.TxnWriteResult.version:type_name -> norikv.v1.Version
-	33, // 30: norikv.v1.ResultFrame.errors:type_name -> norikv.v1.ErrorDetail
-	1,  // 31: norikv.v1.ResultFrame.role:type_name -> norikv.v1.NodeRole
-	10, // 32: norikv.v1.Kv.Put:input_type -> norikv.v1.PutRequest
-	12, // 33: norikv.v1.Kv.Get:input_type -> norikv.v1.GetRequest
-	14, // 34: norikv.v1.Kv.Delete:input_type -> norikv.v1.DeleteRequest
-	16, // 35: norikv.v1.Kv.Scan:input_type -> norikv.v1.ScanRequest
-	19, // 36: norikv.v1.Kv.Txn:input_type -> norikv.v1.TxnRequest
-	26, // 37: norikv.v1.Kv.Watch:input_type -> norikv.v1.WatchRequest
-	28, // 38: norikv.v1.Kv.Batch:input_type -> norikv.v1.OperationFrame
-	28, // 39: norikv.v1.Kv.Pipeline:input_type -> norikv.v1.OperationFrame
-	5,  // 40: norikv.v1.Kv.OpenView:input_type -> norikv.v1.OpenViewRequest
-	7,  // 41: norikv.v1.Kv.CloseView:input_type -> norikv.v1.CloseViewRequest
-	11, // 42: norikv.v1.Kv.Put:output_type -> norikv.v1.PutResponse
-	13, // 43: norikv.v1.Kv.Get:output_type -> norikv.v1.GetResponse
-	15, // 44: norikv.v1.Kv.Delete:output_type -> norikv.v1.DeleteResponse
-	18, // 45: norikv.v1.Kv.Scan:output_type -> norikv.v1.ScanResponse
-	23, // 46: norikv.v1.Kv.Txn:output_type -> norikv.v1.TxnResponse
-	27, // 47: norikv.v1.Kv.Watch:output_type -> norikv.v1.WatchResponse
-	29, // 48: norikv.v1.Kv.Batch:output_type -> norikv.v1.ResultFrame
-	29, // 49: norikv.v1.Kv.Pipeline:output_type -> norikv.v1.ResultFrame
-	6,  // 50: norikv.v1.Kv.OpenView:output_type -> norikv.v1.OpenViewResponse
-	8,  // 51: norikv.v1.Kv.CloseView:output_type -> norikv.v1.CloseViewResponse
-	42, // [42:52] is the sub-list for method output_type
-	32, // [32:42] is the sub-list for method input_type
-	32, // [32:32] is the sub-list for extension type_name
-	32, // [32:32] is the sub-list for extension extendee
-	0,  // [0:32] is the sub-list for field type_name
+	32, // 20: norikv.v1.TxnRequest.consistency:type_name -> norikv.v1.Consistency
+	1,  // 21: norikv.v1.TxnRequest.get_many:type_name -> norikv.v1.GetMany
+	21, // 22: norikv.v1.TxnRequest.delete_range:type_name -> norikv.v1.DeleteRange
+	3,  // 23: norikv.v1.TxnCheck.kind:type_name -> norikv.v1.TxnCheck.Kind
+	33, // 24: norikv.v1.TxnCheck.version:type_name -> norikv.v1.Version
+	4,  // 25: norikv.v1.TxnWrite.kind:type_name -> norikv.v1.TxnWrite.Kind
+	26, // 26: norikv.v1.TxnResponse.failure:type_name -> norikv.v1.TxnFailure
+	14, // 27: norikv.v1.TxnResponse.reads:type_name -> norikv.v1.GetResponse
+	27, // 28: norikv.v1.TxnResponse.writes:type_name -> norikv.v1.TxnWriteResult
+	5,  // 29: norikv.v1.TxnFailure.reason:type_name -> norikv.v1.TxnFailure.Reason
+	33, // 30: norikv.v1.TxnFailure.current:type_name -> norikv.v1.Version
+	33, // 31: norikv.v1.TxnWriteResult.version:type_name -> norikv.v1.Version
+	35, // 32: norikv.v1.ResultFrame.errors:type_name -> norikv.v1.ErrorDetail
+	2,  // 33: norikv.v1.ResultFrame.role:type_name -> norikv.v1.NodeRole
+	11, // 34: norikv.v1.Kv.Put:input_type -> norikv.v1.PutRequest
+	13, // 35: norikv.v1.Kv.Get:input_type -> norikv.v1.GetRequest
+	15, // 36: norikv.v1.Kv.Delete:input_type -> norikv.v1.DeleteRequest
+	17, // 37: norikv.v1.Kv.Scan:input_type -> norikv.v1.ScanRequest
+	20, // 38: norikv.v1.Kv.Txn:input_type -> norikv.v1.TxnRequest
+	28, // 39: norikv.v1.Kv.Watch:input_type -> norikv.v1.WatchRequest
+	30, // 40: norikv.v1.Kv.Batch:input_type -> norikv.v1.OperationFrame
+	30, // 41: norikv.v1.Kv.Pipeline:input_type -> norikv.v1.OperationFrame
+	6,  // 42: norikv.v1.Kv.OpenView:input_type -> norikv.v1.OpenViewRequest
+	8,  // 43: norikv.v1.Kv.CloseView:input_type -> norikv.v1.CloseViewRequest
+	12, // 44: norikv.v1.Kv.Put:output_type -> norikv.v1.PutResponse
+	14, // 45: norikv.v1.Kv.Get:output_type -> norikv.v1.GetResponse
+	16, // 46: norikv.v1.Kv.Delete:output_type -> norikv.v1.DeleteResponse
+	19, // 47: norikv.v1.Kv.Scan:output_type -> norikv.v1.ScanResponse
+	25, // 48: norikv.v1.Kv.Txn:output_type -> norikv.v1.TxnResponse
+	29, // 49: norikv.v1.Kv.Watch:output_type -> norikv.v1.WatchResponse
+	31, // 50: norikv.v1.Kv.Batch:output_type -> norikv.v1.ResultFrame
+	31, // 51: norikv.v1.Kv.Pipeline:output_type -> norikv.v1.ResultFrame
+	7,  // 52: norikv.v1.Kv.OpenView:output_type -> norikv.v1.OpenViewResponse
+	9,  // 53: norikv.v1.Kv.CloseView:output_type -> norikv.v1.CloseViewResponse
+	44, // [44:54] is the sub-list for method output_type
+	34, // [34:44] is the sub-list for method input_type
+	34, // [34:34] is the sub-list for extension type_name
+	34, // [34:34] is the sub-list for extension extendee
+	0,  // [0:34] is the sub-list for field type_name
 }
 
 func init() { file_norikv_v1_kv_proto_init() }
@@ -2985,15 +3277,16 @@ func file_norikv_v1_kv_proto_init() {
 	file_norikv_v1_types_proto_init()
 	file_norikv_v1_kv_proto_msgTypes[11].OneofWrappers = []any{}
 	file_norikv_v1_kv_proto_msgTypes[12].OneofWrappers = []any{}
-	file_norikv_v1_kv_proto_msgTypes[17].OneofWrappers = []any{}
-	file_norikv_v1_kv_proto_msgTypes[24].OneofWrappers = []any{}
+	file_norikv_v1_kv_proto_msgTypes[15].OneofWrappers = []any{}
+	file_norikv_v1_kv_proto_msgTypes[18].OneofWrappers = []any{}
+	file_norikv_v1_kv_proto_msgTypes[25].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_norikv_v1_kv_proto_rawDesc), len(file_norikv_v1_kv_proto_rawDesc)),
-			NumEnums:      5,
-			NumMessages:   25,
+			NumEnums:      6,
+			NumMessages:   26,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

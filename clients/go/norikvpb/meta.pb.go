@@ -210,8 +210,8 @@ type ClusterView struct {
 	// The replicas of all shards, concatenated in shard order with each shard's preferred leader first. Each is a 1-based
 	// position in `stores`, or 0 if unknown.
 	ShardReplicas []uint32 `protobuf:"varint,11,rep,packed,name=shard_replicas,json=shardReplicas,proto3" json:"shard_replicas,omitempty"`
-	// What the sending node understands. From 1 on: transactions and watch. From 2 on: expiry events, puts that keep
-	// the expiry, and lock queues. From 3 on: views. From 4 on: it serves beside no member before 0.7.0.
+	// What the sending node understands. This file describes revision 5. A client refuses a node with a lower one,
+	// which would ignore fields of its requests.
 	ProtocolRevision uint32 `protobuf:"varint,12,opt,name=protocol_revision,json=protocolRevision,proto3" json:"protocol_revision,omitempty"`
 	unknownFields    protoimpl.UnknownFields
 	sizeCache        protoimpl.SizeCache

@@ -27,7 +27,7 @@ const (
 type Consistency int32
 
 const (
-	// The default: CONSISTENCY_LINEARIZABLE. A node of 0.7.0 takes it for CONSISTENCY_LEASE.
+	// The default: CONSISTENCY_LINEARIZABLE.
 	Consistency_CONSISTENCY_UNSPECIFIED Consistency = 0
 	// Served under the leader's lease, without a round trip to other replicas. It is linearizable unless the leader's
 	// clocks stop while it is paused.
@@ -93,7 +93,7 @@ const (
 	ErrorCode_ERROR_CODE_VERSION_MISMATCH ErrorCode = 2
 	// The if_absent condition failed. `current` is the key's version.
 	ErrorCode_ERROR_CODE_ALREADY_EXISTS ErrorCode = 3
-	// An atomic batch spans several shards.
+	// A node has forwarded a batch with several shards. No client receives this code.
 	ErrorCode_ERROR_CODE_CROSS_SHARD ErrorCode = 4
 	// This node is not the leader of the key's Raft group. `leader_id` and `leader_address` name the leader, if known.
 	ErrorCode_ERROR_CODE_NOT_LEADER ErrorCode = 5
@@ -286,7 +286,9 @@ type ErrorDetail struct {
 	// For RESOURCE_EXHAUSTED and UNAVAILABLE: the delay before a retry, or 0 if unknown.
 	RetryAfterMs uint32 `protobuf:"varint,6,opt,name=retry_after_ms,json=retryAfterMs,proto3" json:"retry_after_ms,omitempty"`
 	// For NOT_LEADER: the Raft term in which that node leads, or 0 if it is only the preferred leader. Below 2^53.
-	LeaderTerm    uint64 `protobuf:"varint,7,opt,name=leader_term,json=leaderTerm,proto3" json:"leader_term,omitempty"`
+	LeaderTerm uint64 `protobuf:"varint,7,opt,name=leader_term,json=leaderTerm,proto3" json:"leader_term,omitempty"`
+	// If the error concerns one write of an atomic batch or a transaction: its position among the writes.
+	WriteIndex    *uint32 `protobuf:"varint,8,opt,name=write_index,json=writeIndex,proto3,oneof" json:"write_index,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -366,6 +368,13 @@ func (x *ErrorDetail) GetRetryAfterMs() uint32 {
 func (x *ErrorDetail) GetLeaderTerm() uint64 {
 	if x != nil {
 		return x.LeaderTerm
+	}
+	return 0
+}
+
+func (x *ErrorDetail) GetWriteIndex() uint32 {
+	if x != nil && x.WriteIndex != nil {
+		return *x.WriteIndex
 	}
 	return 0
 }
@@ -452,7 +461,7 @@ const file_norikv_v1_types_proto_rawDesc = "" +
 	"\x15norikv/v1/types.proto\x12\tnorikv.v1\"3\n" +
 	"\aVersion\x12\x12\n" +
 	"\x04term\x18\x01 \x01(\x04R\x04term\x12\x14\n" +
-	"\x05index\x18\x02 \x01(\x04R\x05index\"\x8a\x02\n" +
+	"\x05index\x18\x02 \x01(\x04R\x05index\"\xc0\x02\n" +
 	"\vErrorDetail\x12(\n" +
 	"\x04code\x18\x01 \x01(\x0e2\x14.norikv.v1.ErrorCodeR\x04code\x12\x18\n" +
 	"\amessage\x18\x02 \x01(\tR\amessage\x12,\n" +
@@ -461,7 +470,10 @@ const file_norikv_v1_types_proto_rawDesc = "" +
 	"\x0eleader_address\x18\x05 \x01(\tR\rleaderAddress\x12$\n" +
 	"\x0eretry_after_ms\x18\x06 \x01(\rR\fretryAfterMs\x12\x1f\n" +
 	"\vleader_term\x18\a \x01(\x04R\n" +
-	"leaderTerm\"u\n" +
+	"leaderTerm\x12$\n" +
+	"\vwrite_index\x18\b \x01(\rH\x00R\n" +
+	"writeIndex\x88\x01\x01B\x0e\n" +
+	"\f_write_index\"u\n" +
 	"\rWriteIdentity\x12\x1b\n" +
 	"\tclient_id\x18\x01 \x01(\fR\bclientId\x12\x1a\n" +
 	"\bsequence\x18\x02 \x01(\x04R\bsequence\x12\x14\n" +
@@ -535,6 +547,7 @@ func file_norikv_v1_types_proto_init() {
 	if File_norikv_v1_types_proto != nil {
 		return
 	}
+	file_norikv_v1_types_proto_msgTypes[1].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{

@@ -49,12 +49,14 @@ const exists = (path: string, from: string): boolean => {
   return files.some((file) => file === clean || file.endsWith(`/${clean}`));
 };
 
+/** A document without its code blocks, in which a generic call of Go looks like a link. */
+const proseOf = (path: string): string => readText(path).replace(/^```.*?^```/gms, '');
+
 /** The anchors that GitHub generates for a file's headings. */
 const anchorsOf = (path: string): Set<string> => {
   const seen = new Map<string, number>();
-  const text = readText(path).replace(/^```.*?^```/gms, '');
   return new Set(
-    [...text.matchAll(/^#{1,6} +(.+?)\s*$/gm)].map(([, heading]) => {
+    [...proseOf(path).matchAll(/^#{1,6} +(.+?)\s*$/gm)].map(([, heading]) => {
       const plain = heading!.replace(/\[([^\]]*)\]\([^)]*\)/g, '$1').toLowerCase();
       const anchor = plain.replace(/[^\p{L}\p{N}\s_-]/gu, '').replace(/ /g, '-');
       const count = seen.get(anchor) ?? 0;
@@ -66,7 +68,7 @@ const anchorsOf = (path: string): Set<string> => {
 
 test('links lead to files of the repository, and to headings that they have', () => {
   const broken = documents.flatMap((path) =>
-    [...readText(path).matchAll(/\]\((?!https?:|mailto:)([^)\s]*)\)/g)].flatMap(([, link]) => {
+    [...proseOf(path).matchAll(/\]\((?!https?:|mailto:)([^)\s]*)\)/g)].flatMap(([, link]) => {
       const [target = '', anchor] = link!.split('#');
       const file = target === '' ? path : posix.normalize(posix.join(posix.dirname(path), decodeURI(target)));
       const isThere = files.includes(file) || folders.has(file.replace(/\/$/, ''));

@@ -38,6 +38,8 @@ final class ScanOverlayTest {
       do {
         last += step;
         String value = stored.get(Character.toString(last));
+        if (value == null && scan.getAddedKeysList().contains(key(last))) value = "";
+        if (scan.getRemovedKeysList().contains(key(last))) continue;
         if (value == null || !ScanOverlay.contains(scan, key(last))) continue;
         page.addEntries(ScanEntry.newBuilder().setKey(key(last)).setValue(Bytes.of(value)));
       } while (Character.isLetter(last + step) && random.nextInt(6) > 0

@@ -227,7 +227,8 @@ final class ScriptedNode implements AutoCloseable {
   }
 
   ClusterView.Builder view() {
-    return ClusterView.newBuilder().setClusterId(ByteString.copyFrom(HexFormat.of().parseHex(clusterId)));
+    return ClusterView.newBuilder().setProtocolRevision(Connection.REVISION)
+        .setClusterId(ByteString.copyFrom(HexFormat.of().parseHex(clusterId)));
   }
 
   /** Sends a view to the latest watcher, once there is one. */

@@ -254,20 +254,29 @@ final class TransactTest {
     Put keep = Put.of("key", "").keepTtl();
     try (NoriClient db = builder(node).connect()) {
       node.onRow = row -> row.reject(row.txn().getChecksCount() > 0 ? Reason.REASON_CHECK : Reason.REASON_ABSENT, 0);
-      for (Runnable write : List.<Runnable>of(() -> db.put(keep), () -> db.batch(List.of(keep, Delete.of("key"))),
-          () -> db.transactVoid(tx -> tx.put(keep)), () -> db.transactVoid(tx -> {
-            tx.put(keep);
-            tx.touch("key", Duration.ofHours(1));
-          }))) {
+      for (Runnable write : List.<Runnable>of(() -> db.transactVoid(tx -> tx.put(keep)), () -> db.transactVoid(tx -> {
+        tx.put(keep);
+        tx.touch("key", Duration.ofHours(1));
+      }))) {
         says(fails(Code.VERSION_MISMATCH, write), "keepTtl needs an existing key");
       }
       node.onRow = node.rows::add;
       var update = db.updateAsync(Update.of("key", found -> "").keepTtl());
       node.next().succeed();
       Row create = node.next();
-      check(!isTxn(create), "an update creates its key with a plain put");
+      check(create.frame().getKinds().byteAt(0) == 2, "an update creates its key with a plain put");
       create.succeed();
       update.join();
+    }
+  }
+
+  @Test
+  void aScanRefusesMoreBufferedKeysThanARequestMayHave(ScriptedNode node) {
+    try (NoriClient db = builder(node).connect()) {
+      says(fails(Code.INVALID_ARGUMENT, () -> db.transact(tx -> {
+        for (int at = 0; at <= TxnCodec.OPERATIONS_MAX; at++) tx.delete("key" + at);
+        return tx.scan().count();
+      })), "has 1001 writes");
     }
   }
 

@@ -38,7 +38,7 @@ final class ViewTest {
   private static void serve(Row row) {
     if (row.frame().getKinds().byteAt(row.at()) == 4) {
       var page = ScanResponse.newBuilder().addEntries(ScanEntry.getDefaultInstance()).setNextToken(VIEW)
-          .setView(VIEW).setCovered(KeyRange.getDefaultInstance());
+          .setView(VIEW).setCovered(KeyRange.getDefaultInstance()).setCount(1);
       row.send(0, ResultFrame.newBuilder().addValues(page.build().toByteString()));
     } else {
       row.respond(TxnResponse.newBuilder().setView(VIEW)

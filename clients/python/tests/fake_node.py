@@ -113,7 +113,9 @@ class FakeNode:
 
     def _watch(self, _request: bytes, context: Any) -> Iterator[bytes]:
         self._authenticate(context)
-        yield WatchClusterResponse(view={"cluster_id": bytes.fromhex(CLUSTER_ID)}).SerializeToString()
+        yield WatchClusterResponse(
+            view={"cluster_id": bytes.fromhex(CLUSTER_ID), "protocol_revision": 5}
+        ).SerializeToString()
 
     def _pipeline(self, requests: Iterator[bytes], context: Any) -> Iterator[bytes]:
         context.send_initial_metadata((("date", "today"),))

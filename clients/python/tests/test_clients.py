@@ -29,7 +29,7 @@ class ClientsTest(unittest.TestCase):
         self.assertRaisesRegex(norikv.NoriError, "CLIENT_CLOSED", db.get, "a")
         self.assert_threads_end()
 
-    def test_reads_name_their_level_because_older_nodes_take_zero_for_a_lease(self) -> None:
+    def test_reads_are_linearizable_by_default(self) -> None:
         with norikv.Client(**self.options) as db:
             db.get("a")
             db.update("a", lambda _: norikv.KEEP)
@@ -38,7 +38,7 @@ class ClientsTest(unittest.TestCase):
             db.delete_prefix("a")
         self.assertEqual(b"".join(frame.consistencies for frame in self.node.frames), bytes([2, 2, 1]))
         scans = [ScanRequest.FromString(scan) for frame in self.node.frames for scan in frame.scans]
-        self.assertEqual([scan.consistency for scan in scans], [2, 2])
+        self.assertEqual([scan.consistency for scan in scans], [2])
 
     def test_closing_an_asyncio_client_fails_a_sent_write_as_unknown(self) -> None:
         async def run() -> None:

@@ -395,7 +395,6 @@ class DispatcherTest(unittest.TestCase):
 
     def test_only_a_transaction_with_writes_has_a_sequence_and_an_unknown_outcome(self) -> None:
         (stream,) = self.start(1)
-        stream.revision = 1
         call = self.submit([Txn(reads=["a"]), Txn(writes=[norikv.Increment("b")])], timeout=0.1)
         sent = self.take(stream)
         self.assertEqual((sent.kinds, list(sent.keys), list(sent.sequences)), (b"\6\5", [b"a", b"b"], [1]))

@@ -15,12 +15,11 @@ from typing import Any
 import norikv
 from norikv import Delete, Increment, InvalidArgumentError, Put, Touch
 from norikv._arguments import OMITTED, to_json
-from norikv._cursors import Position, apply_cursor, encode_cursor
 from norikv._foreign_errors import add_note, contextmanager
 from norikv._json import _encode_at
 from norikv._rows import scan_request
 from norikv._transactions import _encode_write, out_of_range
-from norikv._write_buffer import WriteBuffer
+from norikv._write_buffer import Overlay, WriteBuffer
 
 VERSION = norikv.Version(1, 1)
 
@@ -106,11 +105,13 @@ class ValuesTest(unittest.TestCase):
         failure = pickle.loads(pickle.dumps(out_of_range("", b"a", None, 5.0)))
         self.assertEqual((failure.expires_at, failure.retry_after), (5.0, 0.001))
 
-    def test_a_forged_cursor_never_widens_the_range(self) -> None:
-        for reverse, key in ((False, b"a"), (False, b"c"), (True, b"z")):
-            request = scan_request(OMITTED, OMITTED, "c", "e", reverse)
-            apply_cursor(request, f" {encode_cursor(request.prefix, request.reverse, Position(False, key))}\n")
-            self.assertEqual(request, scan_request(OMITTED, OMITTED, "c", "e", reverse))
+    def test_a_scan_refuses_more_buffered_keys_than_a_request_may_have(self) -> None:
+        buffer = WriteBuffer()
+        for at in range(1001):
+            buffer.add(Delete(str(at)))
+        self.assertRaises(InvalidArgumentError, Overlay, scan_request(OMITTED, OMITTED, OMITTED, OMITTED), buffer)
+        Overlay(request := scan_request("100", OMITTED, OMITTED, OMITTED), buffer)
+        self.assertEqual(request.removed_keys, [b"100", b"1000"])
 
     def test_each_pair_of_writes_merges_as_specified(self) -> None:
         writes = {

@@ -25,6 +25,9 @@ _HEALTH_CHECK = "/grpc.health.v1.Health/Check"
 
 _NOTICES = (("norikv-quorum-notices", "1"), ("norikv-size-notices", "1"), ("norikv-role-notices", "1"))
 
+_REVISION = 5
+"""A node of an earlier protocol revision would ignore fields of this client's requests."""
+
 _HANDSHAKE_TIMEOUT = 5.0
 _HANDSHAKE_TIMEOUT_MAX = 60.0
 _PROBE_DEADLINE = 10.0
@@ -140,7 +143,11 @@ class Connection(threading.Thread):
                 return Ending(token.explain(failure), "UNAUTHENTICATED"), False
         try:
             channel = self._replace_channel()
-            cluster_id = _handshake(channel, metadata, self._handshake_timeout).cluster_id.hex()
+            view = _handshake(channel, metadata, self._handshake_timeout)
+            if view.protocol_revision < _REVISION:
+                problem = f"it has protocol revision {view.protocol_revision}, and this client needs {_REVISION}"
+                return Ending(f"{problem}. Upgrade the nodes first", "CLUSTER_MISMATCH"), False
+            cluster_id = view.cluster_id.hex()
             if self._dispatcher.identify(cluster_id):
                 return self._exchange(channel, cluster_id, metadata)
             reason = f"it belongs to cluster {cluster_id}, not {self._dispatcher.nodes.cluster_id}"

@@ -1,14 +1,11 @@
 """Exceptions. Each subclass groups the error codes that a program handles in the same way."""
 
-import re
 from collections.abc import Sequence
 
 from ._public import public
 from ._types import InvalidArgumentError as InvalidArgumentError
 from ._types import NoriError as NoriError
 from ._types import Version
-
-_FAILED_WRITE = re.compile(r"\((?:write|operation) ([0-9]{1,9})")
 
 
 class ConditionError(NoriError):
@@ -118,9 +115,9 @@ def with_key(failure: NoriError, keys: Sequence[bytes]) -> NoriError:
 
     A node names no key, because its logs must not contain any. It gives the position of the failed write.
     """
-    copy, failed = copy_error(failure), _FAILED_WRITE.search(failure.message)
-    if failed and int(failed[1]) < len(keys):
-        copy.key = keys[int(failed[1])]
+    copy = copy_error(failure)
+    if failure._write_index is not None and failure._write_index < len(keys):
+        copy.key = keys[failure._write_index]
     elif copy.key is None and len(set(keys)) == 1:
         copy.key = keys[0]
     return copy

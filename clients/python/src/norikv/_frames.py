@@ -155,9 +155,12 @@ class Frames:
 
 def read_error(detail: Any) -> NoriError:
     current = detail.current if detail.HasField("current") else None
-    return error(
+    failure = error(
         ERROR_CODES.get(detail.code, "INTERNAL"),
         detail.message,
         current=None if current is None else Version(current.term, current.index),
         retry_after=detail.retry_after_ms / 1000 or None,
     )
+    if detail.HasField("write_index"):
+        failure._write_index = detail.write_index
+    return failure

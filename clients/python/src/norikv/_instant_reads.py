@@ -1,20 +1,20 @@
 """Gives a client's ``scan``, ``count`` and ``get_many`` one instant. clients/views.md has the rules."""
 
+import contextlib
 from collections.abc import Iterator
 from typing import Any
 
 from ._arguments import STALE, to_flag
 from ._clock import monotonic
 from ._core import Core
-from ._errors import InvalidArgumentError, NoriError, copy_error, error
+from ._errors import NoriError, copy_error, error
 from ._operations import Scope
 from ._plans import Plan, send
 from ._requests import Pages
 from ._rows import Scan, ScanPage
-from ._snapshots import SnapshotView, adopt_snapshot, open_snapshot
-from ._transactions import TXN_OPERATIONS_MAX, Txn
+from ._snapshots import SnapshotView, adopt_snapshot
 from ._types import Entry, KeyEntry, Seconds
-from ._views import ViewTxn, read_in_parts
+from ._views import KEEP_VIEW, LAST_KEYS, ViewTxn, read_in_parts
 
 _RESTARTS_MAX = 8
 _FIRST_TIMEOUT_SHARE = 1 / 4
@@ -79,7 +79,7 @@ class _InstantPages(Pages):
                         raise self._lost(failure) from None
                     raise
             self._request.token, self._key_count = b"", 0
-        if not page.next_token:
+        if not page.response.next_token:
             self.close()
         if page:
             self._last_key = page[-1].key
@@ -90,7 +90,8 @@ class _InstantPages(Pages):
         request.view, request.open_snapshot, request.limit_is_total = b"", True, request.limit == self._limit
         page = yield from super()._fetch()
         request.open_snapshot = request.limit_is_total = False
-        self._view = adopt_snapshot(self._client, self._scope, request.prefix, page.view) if page.view else None
+        view = page.response.view
+        self._view = adopt_snapshot(self._client, self._scope, request.prefix, view) if view else None
         return page
 
     def _continue(self) -> Plan[ScanPage]:
@@ -133,25 +134,25 @@ def client_pages(
 
 
 def get_at_one_instant(client: Core, keys: list[bytes], level: int, scope: Scope) -> Plan[list[Entry | None]]:
-    """Uses one read-only transaction if the keys and their values fit in one, and otherwise a snapshot."""
-    if len(keys) <= TXN_OPERATIONS_MAX:
-        try:
-            found: list[Entry | None] = (yield from send(Txn(reads=keys, consistency=level), scope)).reads
-            return found
-        except InvalidArgumentError:
-            pass  # The keys are valid, so their values are too large for one response.
-    restarts = _Restarts()
+    """If one response does not hold all values, the node opens a snapshot, and closes it with the last."""
+    restarts, view = _Restarts(), b""
 
-    def read_in(view: bytes) -> Plan[list[Entry | None]]:
-        return read_in_parts(keys, lambda part: send(ViewTxn(reads=part, view=view), restarts.limit(scope)))
+    def read(part: list[bytes], is_last: bool) -> Plan[Any]:
+        nonlocal view
+        row = ViewTxn(reads=part, view=view, consistency=level, get_many=LAST_KEYS if is_last else KEEP_VIEW)
+        response = yield from send(row, restarts.limit(scope) if view else scope)
+        view = view or response.view
+        return response
 
     while True:
-        left = max(0, scope.deadline - monotonic())
-        snapshot = yield from open_snapshot(client, scope._replace(timeout=left), b"", level)
         try:
-            return (yield from read_in(snapshot.token()))
-        except NoriError as failure:
-            if monotonic() >= scope.deadline or not restarts.allows(failure, True):
+            return (yield from read_in_parts(keys, read))
+        except BaseException as failure:
+            if view:
+                with contextlib.suppress(NoriError):
+                    adopt_snapshot(client, scope, b"", view).close_soon()
+            if not (
+                isinstance(failure, NoriError) and monotonic() < scope.deadline and restarts.allows(failure, bool(view))
+            ):
                 raise
-        finally:
-            snapshot.close_soon()
+            view = b""

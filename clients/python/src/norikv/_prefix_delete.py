@@ -3,19 +3,19 @@
 from types import TracebackType
 from typing import Any
 
-from ._arguments import LINEARIZABLE, OMITTED, missing, to_bound, to_flag
+from ._arguments import OMITTED, missing, to_bound, to_flag
 from ._errors import NoriError, copy_error, error
 from ._foreign_errors import add_note
 from ._messages import ScanRequest
-from ._operations import Call, Scope
-from ._plans import Plan
-from ._requests import Pages
-from ._rows import Delete, scan_request
-from ._types import Bytes, Deletion, ReadOnlyBound
+from ._operations import Scope
+from ._plans import Plan, send
+from ._rows import scan_request
+from ._types import Bytes, ReadOnlyBound
+from ._views import ViewTxn
 
 
 def prefix_to_delete(prefix: Bytes, allows_all: bool) -> Any:
-    request = ScanRequest(prefix=to_bound("prefix", prefix), consistency=LINEARIZABLE)
+    request = ScanRequest(prefix=to_bound("prefix", prefix))
     if not to_flag("all", allows_all) and not request.prefix:
         raise error("INVALID_ARGUMENT", "The prefix is empty; to delete all keys, pass all=True")
     return request
@@ -35,35 +35,33 @@ def range_to_delete(prefix: Bytes, start: Bytes | None, start_after: Bytes | Non
     return scan_request(prefix, start, start_after, end)
 
 
+class _Step(ViewTxn):
+    """One request of a range delete."""
+
+    def __init__(self, fields: dict[str, Any]) -> None:
+        super().__init__(delete_range=fields)
+        self.writes = True
+
+
 class PrefixDelete:
-    """Scans the keys of a range, and deletes each page as one batch.
+    """Has a node delete the range of a ``ScanRequest``, one step for each request.
 
     The client runs :meth:`run` inside ``with``, which adds the count to an exception.
     """
 
     def __init__(self, method: str, request: Any, scope: Scope) -> None:
-        request.keys_only = request.for_delete = True
+        self.deleted = 0
         self._method = method
-        self._pages = Pages(request, None, scope)
+        self._range = {field.name: value for field, value in request.ListFields() if field.name != "consistency"}
         self._scope = scope
-        self._batch: Call | None = None
-        self._deleted_before_batch = 0
-
-    @property
-    def deleted(self) -> int:
-        """The keys that are known to be deleted, including those of a batch that failed or was interrupted."""
-        results = () if self._batch is None else self._batch.results
-        return self._deleted_before_batch + sum(isinstance(each, Deletion) and each.deleted for each in results)
 
     def run(self) -> Plan[None]:
-        while (page := (yield from self._pages.next())) is not None:
-            if page:
-                rows = [Delete(entry.key) for entry in page]
-                self._deleted_before_batch, self._batch = self.deleted, Call(rows, self._scope.renewed())
-                yield self._batch
-                if failures := [each for each in self._batch.results if isinstance(each, NoriError)]:
-                    # Any other error implies that the count is exact.
-                    raise next((each for each in failures if each.code == "OUTCOME_UNKNOWN"), failures[0])
+        step = b""
+        while True:
+            response = yield from send(_Step({**self._range, "step": step}), self._scope.renewed())
+            self.deleted += response.deleted
+            if not (step := response.next_step):
+                return
 
     def __enter__(self) -> PrefixDelete:
         return self

@@ -15,9 +15,7 @@ from ._arguments import (
     to_ms,
     to_txn_level,
 )
-from ._batch_txn import to_row
 from ._clock import monotonic
-from ._cursors import Position, apply_cursor, encode_cursor
 from ._errors import ConditionError, NoriError, copy_error, error
 from ._operations import Scope, jittered
 from ._own_client import RunningFunction
@@ -40,8 +38,7 @@ from ._types import (
 
 SCAN_PAGE = 1000
 KEYS_PAGE = 10_000
-DELETE_PAGE = 768
-"""Also a batch of deletes. A Raft group keeps 1,024 outcomes per client for retries, and other callers need some."""
+_CURSOR_LENGTH_MAX = 4096
 BATCH_ROWS_MAX = 4096
 ROW_OVERHEAD = 64
 """An upper bound on the encoded size of a row, excluding key and value."""
@@ -67,8 +64,10 @@ class Pages:
         """Reads the next page. Returns ``None`` at the end of the scan."""
         if not self._has_more:
             return None
-        size = DELETE_PAGE if self._request.for_delete else KEYS_PAGE if self._request.keys_only else SCAN_PAGE
-        if self._limit is None:
+        size = KEYS_PAGE if self._request.keys_only else SCAN_PAGE
+        if self._request.HasField("cursor"):
+            pass  # The limit is that of the whole page, in every request.
+        elif self._limit is None:
             # The node chooses the page size of a count.
             self._request.limit = 0 if self._request.count_only else size
         elif self._key_count < self._limit:
@@ -76,8 +75,8 @@ class Pages:
         else:
             return None
         page = yield from self._fetch()
-        self._key_count += page.key_count
-        self._request.token, self._has_more = page.next_token, bool(page.next_token)
+        self._key_count += page.response.count + len(page)
+        self._request.token, self._has_more = page.response.next_token, bool(page.response.next_token)
         return page
 
     def entries(self, page: ScanPage) -> Iterable[Entry | KeyEntry]:
@@ -97,23 +96,26 @@ class Pages:
     def page(self, limit: int, cursor: str | None) -> Plan[Page[Entry | KeyEntry]]:
         if to_limit("limit", limit) > KEYS_PAGE:
             raise error("INVALID_ARGUMENT", f"limit is {limit}; a page has at most {KEYS_PAGE} entries")
-        prefix, reverse = self._request.prefix, self._request.reverse
-        is_backward, key = apply_cursor(self._request, cursor)
-        # One more entry shows whether this page is the last.
-        self._limit = limit + 1
+        self._request.limit, self._request.cursor = limit, _to_cursor(cursor)
         found: list[Entry | KeyEntry] = []
         with contextlib.closing(self):
             while (part := (yield from self.next())) is not None:
                 found += part
-        onward = back = None
-        if len(found) > limit:
-            onward = encode_cursor(prefix, reverse, Position(is_backward, found[limit - 1].key))
-        if key is not None:
-            back = encode_cursor(prefix, reverse, Position(not is_backward, found[0].key if found else None))
-        return Page(found[:limit][::-1], back, onward) if is_backward else Page(found[:limit], onward, back)
+                last = part.response
+        return Page(found[::-1] if last.backward else found, last.cursor or None, last.previous or None)
 
     def _fetch(self) -> Plan[ScanPage]:
         return send(Scan(self._request), self._scope.renewed())
+
+
+def _to_cursor(cursor: str | None) -> bytes:
+    """A cursor may come from anyone. The node decodes it."""
+    if cursor is not None and not isinstance(cursor, str):
+        raise TypeError(f"cursor must be the string from another page, not {type(cursor).__name__}")
+    if len(cursor or "") > _CURSOR_LENGTH_MAX:
+        message = "The cursor is not from a page with this prefix and direction. Omit it for the first page"
+        raise error("INVALID_ARGUMENT", message)
+    return (cursor or "").encode(errors="replace")
 
 
 class Update:
@@ -185,7 +187,7 @@ class Update:
                     if_absent=self.entry is None,
                     if_version=version,
                 )
-                self.entry = Entry(self._key, put.value, (yield from send(to_row(put), self._scope)))
+                self.entry = Entry(self._key, put.value, (yield from send(put, self._scope)))
             return True
         except ConditionError:
             pass

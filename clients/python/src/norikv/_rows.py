@@ -70,7 +70,7 @@ class Row(Protocol):
 
 
 def read_version(message: Any) -> Version:
-    return Version(message.term, message.index)
+    return tuple.__new__(Version, (message.term, message.index))
 
 
 def read_expiry(expiry_ms: float) -> float | None:
@@ -151,18 +151,13 @@ class Put:
             raise InvalidArgumentError("INVALID_ARGUMENT", message, key=self.key)
         self.size = len(self.key) + len(self.value)
 
-    @property
-    def needs_txn(self) -> bool:
-        """A frame has no column for these."""
-        return self.keep_ttl or self.expires_at_ms > 0
-
     def add_to(self, columns: Columns) -> None:
-        if self.ttl_ms:
+        if expiry_ms := self.ttl_ms or self.expires_at_ms:
             columns.ttl_rows.append(len(columns.kinds))
-            columns.ttls_ms.append(self.ttl_ms)
+            columns.ttls_ms.append(expiry_ms)
         if self.if_absent:
             columns.if_absent_rows.append(len(columns.kinds))
-        columns.kinds.append(2)
+        columns.kinds.append(7 if self.keep_ttl else 8 if self.expires_at_ms else 2)
         columns.keys.append(self.key)
         columns.values.append(self.value)
         columns.expect(self.if_version)
@@ -223,14 +218,10 @@ class Delete:
 
 
 class ScanPage(list[Entry | KeyEntry]):
-    """The entries of one scan page, and the continuation token."""
+    """The entries of one ``ScanResponse``."""
 
-    next_token: bytes
-    key_count: int
-    covered: dict[str, bytes] | None = None
-    """In a view: the fields of the ``KeyRange`` that the page has examined."""
-    view = b""
-    """With ``open_snapshot``: the view for the following pages, if there are any."""
+    response: Any
+    """Has the other fields."""
 
 
 class Scan:
@@ -257,11 +248,7 @@ class Scan:
     def read(self, _found: bool, value: bytes, _version: Version, _expiry_ms: float) -> ScanPage | NoriError:
         response = ScanColumns.FromString(value)
         page = ScanPage(self._entries(response.entries, value))
-        page.key_count = response.count + len(page)
-        page.next_token = response.next_token
-        if response.HasField("covered"):
-            page.covered = {"start": response.covered.start, "end": response.covered.end}
-            page.view = response.view
+        page.response = response
         return page
 
     def _entries(self, columns: Any, response: bytes) -> Iterable[Entry | KeyEntry]:

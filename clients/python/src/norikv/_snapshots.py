@@ -17,7 +17,7 @@ from ._requests import Pages
 from ._rows import ScanPage
 from ._scheduler import Steps, Task
 from ._types import Entry, KeyEntry, Seconds
-from ._views import ViewTxn, opened_view, read_in_parts
+from ._views import KEEP_VIEW, ViewTxn, opened_view, read_in_parts
 
 _RENEW_INTERVAL = 15.0
 _IDLE_RENEWALS_MAX = 86_400 / _RENEW_INTERVAL
@@ -114,7 +114,11 @@ class SnapshotView:
         if not all(key.startswith(self.lifetime.prefix) for key in keys):
             advice = "To read it, open a snapshot with a shorter prefix, or none"
             raise error("INVALID_ARGUMENT", f"A key is outside the snapshot's prefix. {advice}")
-        return (yield from read_in_parts(keys, lambda part: send(ViewTxn(reads=part, view=view), scope)))
+        return (
+            yield from read_in_parts(
+                keys, lambda part, _: send(ViewTxn(reads=part, view=view, get_many=KEEP_VIEW), scope)
+            )
+        )
 
     def pages(self, request: Any, limit: int | None, timeout: Seconds | None) -> Pages:
         own = self.lifetime.prefix
@@ -156,7 +160,7 @@ def open_snapshot(client: Core, scope: Scope, prefix: bytes, level: int) -> Plan
 
 
 def adopt_snapshot(client: Core, scope: Scope, prefix: bytes, view: bytes) -> SnapshotView:
-    """Takes over the snapshot that the first page of a scan has opened."""
+    """Takes over the snapshot that a scan or ``get_many`` has opened."""
     lifetime = _Lifetime(client._ready_engine(), scope, prefix, view=view)
     snapshot = SnapshotView(client, lifetime)
     client._start(lifetime)

@@ -9,7 +9,6 @@ from typing import Any, Literal, cast, overload
 
 from ._admission import BYTES_MAX, OPERATIONS_MAX
 from ._arguments import OMITTED, to_condition, to_consistency, to_flag, to_key, to_prefix, to_txn_level
-from ._batch_txn import BatchTxn, needs_txn, to_row
 from ._changes import watch_request
 from ._clock import monotonic, sleep
 from ._core import Core
@@ -175,16 +174,8 @@ class Client(Core):
         :raises ConditionError: the key exists (``if_absent``), is absent (``keep_ttl``), or lacks ``if_version``
         :raises OutcomeUnknownError: the write may or may not have been applied
         """
-        row = to_row(
-            Put(
-                key,
-                value,
-                ttl=ttl,
-                expires_at=expires_at,
-                keep_ttl=keep_ttl,
-                if_absent=if_absent,
-                if_version=if_version,
-            )
+        row = Put(
+            key, value, ttl=ttl, expires_at=expires_at, keep_ttl=keep_ttl, if_absent=if_absent, if_version=if_version
         )
         version: Version = (self._run(Call((row,), self._scope(timeout)))).result()
         return version
@@ -206,16 +197,8 @@ class Client(Core):
 
         :raises InvalidArgumentError: the value has a part without a JSON form, such as NaN or a set
         """
-        row = to_row(
-            PutJson(
-                key,
-                value,
-                ttl=ttl,
-                expires_at=expires_at,
-                keep_ttl=keep_ttl,
-                if_absent=if_absent,
-                if_version=if_version,
-            )
+        row = PutJson(
+            key, value, ttl=ttl, expires_at=expires_at, keep_ttl=keep_ttl, if_absent=if_absent, if_version=if_version
         )
         version: Version = (self._run(Call((row,), self._scope(timeout)))).result()
         return version
@@ -325,9 +308,9 @@ class Client(Core):
     def delete_prefix(self, prefix: Bytes, *, all: bool = False, timeout: Seconds | None = None) -> int:
         """Deletes the keys with a prefix, and returns how many it has deleted. The empty prefix needs ``all=True``.
 
-        It is not atomic: it scans the keys and deletes them in batches, so a key that is written meanwhile may remain.
-        ``timeout`` applies to each page and each batch. After an error, its ``deleted`` has the count so far, and
-        another call deletes the remaining keys.
+        It deletes exactly the keys that existed at one instant, so a key that is written later stays. Up to 1,000 keys
+        are deleted atomically, and more in steps. ``timeout`` applies to each step. After an error, its ``deleted`` has
+        the count so far, and another call deletes the remaining keys.
         """
         return self._delete_keys("delete_prefix", prefix_to_delete(prefix, all), timeout)
 
@@ -363,10 +346,7 @@ class Client(Core):
         """
         rows = check_batch(operations)
         if not to_condition("atomic", atomic) or not rows:
-            return self._each([to_row(row) for row in rows], timeout)
-        if needs_txn(rows):
-            txn = BatchTxn(rows)
-            return txn.results(self._txn(txn, timeout))
+            return self._each(rows, timeout)
         check_atomic(rows)
         written: list[Written] = (self._run(Call(rows, self._scope(timeout), atomic=True))).result()
         return written

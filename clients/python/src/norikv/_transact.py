@@ -20,13 +20,13 @@ from ._messages import ScanRequest
 from ._operations import Call, Scope
 from ._own_client import RunningFunction
 from ._plans import Plan, Until, send
-from ._requests import KEYS_PAGE, Pages
+from ._requests import Pages
 from ._reruns import LatestConflict, Reruns
 from ._rows import Scan, ScanPage, read_expiry, read_version
 from ._scheduler import Notifier
 from ._transactions import KEEP_TTL_NEEDS_KEY, TXN_OPERATIONS_MAX, Check, Write, check_of, out_of_range
 from ._types import Committed, Entry, KeyEntry, Seconds, Version, Versions
-from ._views import ViewTxn, opened_view, read_in_parts
+from ._views import KEEP_VIEW, ViewTxn, opened_view, read_in_parts
 from ._write_buffer import UNCOMMITTED, Overlay, WriteBuffer
 
 # The nodes queue conflicting runs, so a long backoff would only starve the calls that have waited longest.
@@ -289,9 +289,11 @@ class Run(Notifier):
             yield from self._fetch(lambda: bool(self._view), opening)
             request.view, request.consistency = self._view, self._level or LINEARIZABLE
             page: ScanPage = yield from send(Scan(request), self._scope)
-            if page.covered is None:
+            if not page.response.HasField("covered"):
                 raise error("INTERNAL", "A node did not report the range of a page")
-            self._ranges.append((page.covered, hint))
+            covered = page.response.covered
+            # A reference to the message would keep the whole response.
+            self._ranges.append(({"start": covered.start, "end": covered.end}, hint))
             return page
 
     def settle(self) -> Plan[None]:
@@ -365,7 +367,9 @@ class Run(Notifier):
                 keys = [key for key in self._wanted.copy() if key not in self._reads]
                 if keys:
                     with self._requesting(keys[0], keys[0] if len(keys) == 1 else None):
-                        self._reads.update(zip(keys, (yield from read_in_parts(keys, self._read))))
+                        self._reads.update(
+                            zip(keys, (yield from read_in_parts(keys, lambda part, _: self._read(part))))
+                        )
                     for key in keys:
                         del self._wanted[key]
                 elif not self._view:
@@ -375,15 +379,10 @@ class Run(Notifier):
                 self.notify()
 
     def _read(self, keys: list[bytes], scan_prefix: bytes = b"") -> Plan[Any]:
+        fields: dict[str, Any] = {"reads": keys, "consistency": self._level, "get_many": KEEP_VIEW if keys else None}
         if self._view:
-            return (yield from send(ViewTxn(reads=keys, view=self._view, consistency=self._level), self._scope))
-        row = ViewTxn(
-            reads=keys,
-            open_view="VIEW_KIND_TRANSACTION",
-            scan_prefix=scan_prefix,
-            consistency=self._level,
-            **self._hints,
-        )
+            return (yield from send(ViewTxn(view=self._view, **fields), self._scope))
+        row = ViewTxn(open_view="VIEW_KIND_TRANSACTION", scan_prefix=scan_prefix, **fields, **self._hints)
         call = Call((row,), self._scope)
         # The node may queue the request behind conflicting runs. That wait must not be mistaken for a stall.
         call.affinity, call.operations[0].hold = row.key, min(_OPEN_HOLD_MAX, self._scope.timeout / 2)
@@ -427,23 +426,12 @@ class _RunPages(Pages):
         self._run = run
         self._overlay: Overlay | None = None
 
-    def next(self) -> Plan[ScanPage | None]:
-        request = self._request
+    def _fetch(self) -> Plan[ScanPage]:
         if self._overlay is None:
             self._run.check_usable()
-            self._overlay = Overlay(request, self._run.writes)
-            if self._overlay.writes and request.count_only:
-                # Only the keys show whether a put adds one.
-                request.count_only, request.keys_only = False, True
-        return super().next()
-
-    def _fetch(self) -> Plan[ScanPage]:
-        assert self._overlay is not None
-        self._request.limit = min(self._request.limit + self._overlay.delete_count(), KEYS_PAGE)
+            self._overlay = Overlay(self._request, self._run.writes)
         page = yield from self._run.page(self._request)
         self._overlay.apply(page)
-        if self._limit is not None:
-            del page[self._limit - self._key_count :]
         return page
 
     def entries(self, page: ScanPage) -> Iterator[Entry | KeyEntry]:

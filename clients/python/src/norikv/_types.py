@@ -254,6 +254,7 @@ class NoriError(Exception):
     """For a scan that has lost its snapshot: the last key that it delivered."""
     deleted: int = 0
     """For ``delete_prefix``: how many keys it had deleted. With ``OUTCOME_UNKNOWN``, this is a lower bound."""
+    _write_index: int | None = None
 
     def __init__(
         self,

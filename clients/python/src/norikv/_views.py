@@ -3,13 +3,15 @@
 from collections.abc import Callable, Iterable
 from typing import Any, Protocol
 
-from ._errors import InvalidArgumentError, error
+from ._errors import error
 from ._messages import TxnResponse
 from ._plans import Plan
 from ._requests import Pages
 from ._rows import read_entry
 from ._transactions import TXN_OPERATIONS_MAX, Check, Txn, Write
 from ._types import Entry, Seconds, Version
+
+KEEP_VIEW, LAST_KEYS = "GET_MANY_KEEP", "GET_MANY_LAST"
 
 
 class View(Protocol):
@@ -40,18 +42,13 @@ def opened_view(response: Any) -> bytes:
     return bytes(response.view)
 
 
-def read_in_parts(keys: list[bytes], read: Callable[[list[bytes]], Plan[Any]]) -> Plan[list[Entry | None]]:
-    """Reads any number of keys. Halves its requests while a node refuses them, because the values may be too large."""
+def read_in_parts(keys: list[bytes], read: Callable[[list[bytes], bool], Plan[Any]]) -> Plan[list[Entry | None]]:
+    """Reads any number of keys. ``read`` is told whether its keys are the last, and returns the results that fit."""
     found: list[Entry | None] = []
     size = TXN_OPERATIONS_MAX
     while part := keys[len(found) : len(found) + size]:
-        try:
-            response = yield from read(part)
-        except InvalidArgumentError:
-            if (size := len(part) // 2) == 0:
-                raise
-            continue
-        if len(response.reads) != len(part):
-            raise error("INTERNAL", "A node did not return one result per key")
-        found += (read_entry(key, each) if each.found else None for key, each in zip(part, response.reads))
+        reads = (yield from read(part, len(found) + size >= len(keys))).reads
+        if not 0 < (size := len(reads)) <= len(part):
+            raise error("INTERNAL", "A node did not return the results of the first keys")
+        found += [read_entry(key, each) if each.found else None for key, each in zip(part, reads)]
     return found

@@ -8,7 +8,7 @@ from typing import Any, cast
 from ._clock import wall_time
 from ._errors import NoriError, error
 from ._rows import Delete, Put, ScanPage
-from ._transactions import KEEP_TTL_NEEDS_KEY, Check, Increment, Touch, Write, check_write_bytes
+from ._transactions import KEEP_TTL_NEEDS_KEY, TXN_OPERATIONS_MAX, Check, Increment, Touch, Write, check_write_bytes
 from ._types import Entry, KeyEntry, Version
 
 UNCOMMITTED = Version(0, 0)
@@ -105,58 +105,44 @@ class WriteBuffer:
 
 
 class Overlay:
-    """The writes that were buffered when a scan began, and that none of its pages has covered yet."""
+    """Shows a scan the writes that were buffered when it began. The node merges their keys into its pages."""
 
     def __init__(self, request: Any, buffer: WriteBuffer) -> None:
-        self._request = request
+        """Adds the keys to ``request``."""
+        self._with_expiry = request.with_expiry
         self._now = wall_time()
-        self.writes = [
-            write
-            for write in buffer.all()
-            if is_in_scan(request, write.key) and (request.with_expiry or not isinstance(write, Touch))
-        ]
-        for write in self.writes if request.with_expiry or not (request.keys_only or request.count_only) else ():
-            if isinstance(write, Increment):
-                raise _incremented(write.key)
-
-    def delete_count(self) -> int:
-        return sum(isinstance(write, Delete) for write in self.writes)
+        self._writes = {write.key: write for write in buffer.all() if is_in_scan(request, write.key)}
+        if len(self._writes) > TXN_OPERATIONS_MAX:
+            message = f"The transaction has {len(self._writes)} writes; the limit is {TXN_OPERATIONS_MAX}"
+            raise error("INVALID_ARGUMENT", message)
+        for key, write in self._writes.items():
+            if isinstance(write, Increment) and (request.with_expiry or not (request.keys_only or request.count_only)):
+                raise _incremented(key)
+            if not isinstance(write, Touch):
+                (request.removed_keys if isinstance(write, Delete) else request.added_keys).append(key)
 
     def apply(self, page: ScanPage) -> None:
-        due = [write for write in self.writes if is_covered(page.covered, write.key)]
-        if not due:
-            return
-        self.writes = [write for write in self.writes if not is_covered(page.covered, write.key)]
-        entries: dict[bytes, Entry | KeyEntry | None] = {entry.key: entry for entry in page}
-        for write in due:
-            entries[write.key] = self._entry_after(write, entries.get(write.key))
-        page[:] = filter(None, (entries[key] for key in sorted(entries, reverse=self._request.reverse)))
-        page.key_count = len(page)
+        if self._writes:
+            page[:] = map(self._entry_after, page)
 
-    def _entry_after(self, write: Write, stored: Entry | KeyEntry | None) -> Entry | KeyEntry | None:
-        if isinstance(write, Delete) or (isinstance(write, Touch) and stored is None):
-            return None
-        if isinstance(write, Put) and write.keep_ttl:
-            expires_at = None if stored is None else stored.expires_at
-        elif isinstance(write, Put) and write.expires_at_ms and self._request.with_expiry:
+    def _entry_after(self, stored: Entry | KeyEntry) -> Entry | KeyEntry:
+        if not isinstance(write := self._writes.get(stored.key), (Put, Touch)):
+            return stored
+        if not self._with_expiry or (isinstance(write, Put) and write.keep_ttl):
+            expires_at = stored.expires_at
+        elif isinstance(write, Put) and write.expires_at_ms:
             expires_at = write.expires_at_ms / 1000
         else:
-            expires_at = self._now + write.ttl_ms / 1000 if write.ttl_ms and self._request.with_expiry else None
-        if self._request.keys_only:
-            return KeyEntry(write.key, expires_at)
-        if isinstance(write, Put):
+            expires_at = self._now + write.ttl_ms / 1000 if write.ttl_ms else None
+        if isinstance(write, Put) and isinstance(stored, Entry):
             return Entry(write.key, write.value, UNCOMMITTED, expires_at)
-        return replace(cast(Entry, stored), expires_at=expires_at)
+        return replace(stored, expires_at=expires_at)
 
 
 def is_in_scan(request: Any, key: bytes) -> bool:
     is_after_start = key > request.start if request.start_exclusive else key >= request.start
     is_before_end = not request.HasField("end") or (key <= request.end if request.end_inclusive else key < request.end)
     return key.startswith(request.prefix) and is_after_start and is_before_end
-
-
-def is_covered(covered: Any, key: bytes) -> bool:
-    return key >= covered["start"] and (not covered["end"] or key < covered["end"])
 
 
 def _put_size(write: Write | None) -> int:

@@ -37,6 +37,8 @@ final class Connection {
 
   /** A node sends no view until it has joined a cluster. */
   static final String NO_RESPONSE = "no response, or the node has not joined a cluster yet";
+  /** A node of an earlier protocol revision would ignore fields of this client's requests. */
+  static final int REVISION = 5;
   private static final Metadata.Key<String> CLUSTER_ID =
       Metadata.Key.of("norikv-cluster-id", Metadata.ASCII_STRING_MARSHALLER);
   private static final Metadata.Key<String> QUORUM_NOTICES =
@@ -226,6 +228,11 @@ final class Connection {
     }
 
     private void openStreamIfAccepted(ClusterView first) {
+      if (first.getProtocolRevision() < REVISION) {
+        close(new NoriException(Code.CLUSTER_MISMATCH, "it has protocol revision " + first.getProtocolRevision()
+            + ", and this client needs " + REVISION + ". Upgrade the nodes first", null));
+        return;
+      }
       var id = ClusterId.of(first.getClusterId());
       if (!dispatcher.nodes.accept(Connection.this, id)) return;
       clusterId = first.getClusterId();

@@ -13,6 +13,8 @@ final class FrameWriter {
   private static final int SCAN = 4;
   private static final int TXN = 5;
   private static final int READ_ONLY_TXN = 6;
+  private static final int PUT_KEEP_TTL = 7;
+  private static final int PUT_EXPIRES_AT = 8;
   /** Larger frames add no throughput and delay the operations behind them. */
   private static final int ROWS_PREFERRED = 512;
   private static final int BYTES_PREFERRED = 128 << 10;
@@ -75,10 +77,12 @@ final class FrameWriter {
       if (write instanceof Put put) {
         var request = put.request;
         frame.addValues(request.getValue());
-        if (request.getTtlMs() > 0) frame.addTtlRows(rows).addTtlsMs(request.getTtlMs());
+        long expiryMs = Math.max(request.getTtlMs(), request.getExpiresAtMs());
+        if (expiryMs > 0) frame.addTtlRows(rows).addTtlsMs(expiryMs);
         if (request.getIfAbsent()) frame.addIfAbsentRows(rows);
         if (request.hasIfVersion()) addIfVersion(request.getIfVersion());
-        addRow(PUT, request.getKey(), timeoutMs);
+        int kind = request.getKeepTtl() ? PUT_KEEP_TTL : request.getExpiresAtMs() > 0 ? PUT_EXPIRES_AT : PUT;
+        addRow(kind, request.getKey(), timeoutMs);
       } else if (write instanceof Delete delete) {
         if (delete.request.hasIfVersion()) addIfVersion(delete.request.getIfVersion());
         addRow(DELETE, delete.request.getKey(), timeoutMs);

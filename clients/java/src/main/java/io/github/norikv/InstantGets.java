@@ -1,36 +1,29 @@
 package io.github.norikv;
 
 import com.google.protobuf.ByteString;
-import io.github.norikv.v1.TxnRequest;
+import io.github.norikv.v1.GetMany;
 import java.util.List;
 import java.util.Optional;
 
 /** Reads the keys of a {@code getAll} at one instant. Each request has the whole timeout, so any number can finish. */
 final class InstantGets {
-  private InstantGets() {}
+  private ByteString view = ByteString.EMPTY;
 
-  /** Uses one read-only transaction if the keys and their values fit in one, and otherwise a snapshot. */
-  static List<Optional<Entry>> read(Session session, List<ByteString> keys, Consistency consistency, long timeoutMs) {
+  /** If one response does not hold all values, the node opens a snapshot, and closes it with the last. */
+  List<Optional<Entry>> read(Session session, List<ByteString> keys, Consistency consistency, long timeoutMs) {
     keys.forEach(Request::checkKey);
     String traceparent = Tracing.traceparent();
-    if (keys.size() <= TxnCodec.OPERATIONS_MAX) {
+    for (var restarts = new Restarts();; view = ByteString.EMPTY) {
       try {
-        var txn = TxnCodec.raw(TxnRequest.newBuilder().addAllReads(keys)).at(consistency);
-        return ViewRequests.entries(keys, session.start(txn, Time.after(timeoutMs), traceparent).await());
+        return ViewRequests.readInParts(keys, GetMany.GET_MANY_LAST, part -> {
+          long deadline = Time.after(view.isEmpty() ? timeoutMs : restarts.timeoutMs(timeoutMs));
+          var response = session.start(TxnCodec.raw(part.setView(view)).at(consistency), deadline, traceparent).await();
+          if (view.isEmpty()) view = response.getView();
+          return response;
+        });
       } catch (NoriException e) {
-        // The keys are valid, so a refusal means that their values are too large for one response.
-        if (e.code() != NoriException.Code.INVALID_ARGUMENT) throw e;
-      }
-    }
-    var restarts = new Restarts();
-    while (true) {
-      var view = SnapshotView.open(session, timeoutMs, ByteString.EMPTY, consistency, traceparent);
-      try {
-        return new NoriSnapshot(session, restarts.timeoutMs(timeoutMs), view).read(keys);
-      } catch (NoriException e) {
-        if (!restarts.allows(e, true)) throw e;
-      } finally {
-        view.close();
+        if (!view.isEmpty()) new SnapshotView(session, view, ByteString.EMPTY, traceparent).close();
+        if (!restarts.allows(e, !view.isEmpty())) throw e;
       }
     }
   }

@@ -37,7 +37,8 @@ final class InstantPages implements ScanSource {
   @Override
   public Supplier<ScanResponse> fetch(ScanRequest request, @Nullable String traceparent) {
     if (request.getToken().isEmpty()) {
-      first = request.toBuilder().setOpenSnapshot(true).setLimitIsTotal(request.getLimit() == limit).build();
+      boolean isTotal = request.getLimit() == limit && !request.hasCursor();
+      first = request.toBuilder().setOpenSnapshot(true).setLimitIsTotal(isTotal).build();
       return () -> await(null, traceparent);
     }
     SnapshotPages open = pages;

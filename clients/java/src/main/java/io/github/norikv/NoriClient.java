@@ -2,6 +2,7 @@ package io.github.norikv;
 
 import com.google.errorprone.annotations.CheckReturnValue;
 import com.google.protobuf.ByteString;
+import io.github.norikv.v1.DeleteRange;
 import io.github.norikv.v1.ScanRequest;
 import java.time.Duration;
 import java.util.Collection;
@@ -189,7 +190,8 @@ public final class NoriClient implements AutoCloseable {
    */
   public Map<String, Entry> getAll(Collection<String> keys) {
     if (keys.size() <= 1 || consistency.message == Consistency.STALE.message) return getEach(keys);
-    return byKey(InstantGets.read(checked(), keys.stream().distinct().map(Bytes::of).toList(), consistency, timeoutMs));
+    List<ByteString> distinct = keys.stream().distinct().map(Bytes::of).toList();
+    return byKey(new InstantGets().read(checked(), distinct, consistency, timeoutMs));
   }
 
   /**
@@ -427,9 +429,9 @@ public final class NoriClient implements AutoCloseable {
   }
 
   /**
-   * Deletes the keys with a prefix. It is not atomic: it scans the keys and deletes them in batches, so a key that is
-   * written meanwhile may remain. The scan is never stale, and the timeout applies to each page and each delete. After
-   * a failure, {@link NoriException#deleted} has the count so far, and another call deletes the remaining keys.
+   * Deletes exactly the keys that had a prefix at one instant, so a key that is written later stays. Up to 1,000 keys
+   * are deleted atomically, and more in steps. The timeout applies to each step. After a failure,
+   * {@link NoriException#deleted} has the count so far, and another call deletes the remaining keys.
    *
    * @param prefix the prefix, which must not be empty; see {@link #deleteAllKeys}
    * @return the number of keys deleted
@@ -449,7 +451,7 @@ public final class NoriClient implements AutoCloseable {
   }
 
   private long deleteNonEmptyPrefix(ByteString prefix) {
-    return deleteKeys(ScanRequest.newBuilder().setPrefix(Bytes.prefix(prefix, "call deleteAllKeys()")));
+    return deleteKeys(DeleteRange.newBuilder().setPrefix(Bytes.prefix(prefix, "call deleteAllKeys()")));
   }
 
   /**
@@ -463,8 +465,8 @@ public final class NoriClient implements AutoCloseable {
     return deleteKeys(keys.rangeToDelete());
   }
 
-  private long deleteKeys(ScanRequest.Builder range) {
-    return new PrefixDelete(checked(), range, consistency, timeoutMs).run();
+  private long deleteKeys(DeleteRange.Builder range) {
+    return PrefixDelete.run(checked(), range, timeoutMs);
   }
 
   /**
@@ -473,7 +475,7 @@ public final class NoriClient implements AutoCloseable {
    * @return the number of keys deleted
    */
   public long deleteAllKeys() {
-    return deleteKeys(ScanRequest.newBuilder());
+    return deleteKeys(DeleteRange.newBuilder());
   }
 
   /**

@@ -16,8 +16,6 @@ import java.util.Map;
 import java.util.Optional;
 import java.util.SortedMap;
 import java.util.TreeMap;
-import java.util.regex.Matcher;
-import java.util.regex.Pattern;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -26,7 +24,6 @@ import org.jspecify.annotations.Nullable;
  */
 public final class NoriException extends RuntimeException {
   private static final long serialVersionUID = 1;
-  private static final Pattern FAILED_WRITE = Pattern.compile("\\((?:write|operation) ([0-9]{1,9})");
 
   /** The error code. The names are the same in all SDKs. */
   public enum Code {
@@ -103,6 +100,9 @@ public final class NoriException extends RuntimeException {
 
   /** The key that the error concerns. */
   private @Nullable ByteString failedKey;
+
+  /** The position of the failed write in its request, or -1. */
+  private int writeIndex = -1;
 
   private transient @Nullable Exception codecFailure;
 
@@ -186,7 +186,9 @@ public final class NoriException extends RuntimeException {
     Code code = Arrays.stream(Code.values()).filter(each -> name.equals("ERROR_CODE_" + each)).findAny()
         .orElse(Code.INTERNAL);
     Version current = detail.hasCurrent() ? Version.of(detail.getCurrent()) : null;
-    return new NoriException(code, detail.getMessage(), current, detail.getRetryAfterMs(), null);
+    var error = new NoriException(code, detail.getMessage(), current, detail.getRetryAfterMs(), null);
+    if (detail.hasWriteIndex()) error.writeIndex = detail.getWriteIndex();
+    return error;
   }
 
   /** @param count the number of operations, including those that succeeded */
@@ -319,6 +321,7 @@ public final class NoriException extends RuntimeException {
   NoriException as(Code other, String message) {
     var copy = new NoriException(other, message, current, retryAfterMs, getCause());
     copy.failedKey = failedKey;
+    copy.writeIndex = writeIndex;
     copy.codecFailure = codecFailure;
     return copy;
   }
@@ -337,10 +340,8 @@ public final class NoriException extends RuntimeException {
    */
   NoriException withKeys(List<ByteString> keys) {
     if (keys.isEmpty() || failedKey != null) return this;
-    Matcher failed = FAILED_WRITE.matcher(getMessage());
-    int at = failed.find() ? Integer.parseInt(failed.group(1)) : keys.size();
-    if (at >= keys.size() && !keys.stream().allMatch(keys.getFirst()::equals)) return this;
-    return as(code, getMessage()).at(keys.get(at < keys.size() ? at : 0));
+    if (writeIndex >= 0 && writeIndex < keys.size()) return as(code, getMessage()).at(keys.get(writeIndex));
+    return keys.stream().allMatch(keys.getFirst()::equals) ? as(code, getMessage()).at(keys.getFirst()) : this;
   }
 
   /** {@return class, code and message} */

@@ -1,6 +1,7 @@
 package io.github.norikv;
 
 import com.google.protobuf.ByteString;
+import io.github.norikv.v1.GetMany;
 import io.github.norikv.v1.TxnRequest;
 import java.util.List;
 import java.util.Optional;
@@ -39,7 +40,7 @@ public final class NoriSnapshot extends ReadView implements AutoCloseable {
   @Override
   List<Optional<Entry>> read(List<ByteString> keys) {
     ByteString bytes = view.bytesFor(keys);
-    return ViewRequests.readInParts(keys,
+    return ViewRequests.readInParts(keys, GetMany.GET_MANY_KEEP,
         part -> session.start(TxnCodec.raw(part.setView(bytes)), Time.after(timeoutMs), Tracing.traceparent()).await());
   }
 
@@ -70,8 +71,8 @@ public final class NoriSnapshot extends ReadView implements AutoCloseable {
 
   private CompletableFuture<Optional<Entry>> readAsync(ByteString key) {
     try {
-      var get = TxnCodec.raw(TxnRequest.newBuilder().setView(view.bytesFor(List.of(key))).addReads(key))
-          .map(response -> ViewRequests.entries(List.of(key), response).get(0));
+      var request = TxnRequest.newBuilder().setView(view.bytesFor(List.of(key))).addReads(key);
+      var get = TxnCodec.raw(request).map(response -> TxnCodec.decode(request.build(), response).reads().getFirst());
       return session.startAsync(get, Time.after(timeoutMs), Tracing.traceparent());
     } catch (NoriException closed) {
       return CompletableFuture.failedFuture(closed);

@@ -14,40 +14,31 @@ public final class Put implements Write {
   static final String KEEP_NEEDS_KEY = "keepTtl needs an existing key; create it with a TTL";
 
   final PutRequest request;
-  final boolean keepsTtl;
-  /** Unix milliseconds, or 0 for no absolute expiry. */
-  final long expiresAtMs;
 
-  private Put(PutRequest request, boolean keepsTtl, long expiresAtMs) {
-    this.expiresAtMs = expiresAtMs;
-    this.request = request;
-    this.keepsTtl = keepsTtl;
+  private Put(PutRequest.Builder request) {
+    this.request = request.build();
   }
 
   static Put of(ByteString key, ByteString value) {
-    return new Put(PutRequest.newBuilder().setKey(key).setValue(value).build(), false, 0);
+    return new Put(PutRequest.newBuilder().setKey(key).setValue(value));
   }
 
-  Put unconditional() {
-    return new Put(request.toBuilder().clearIfAbsent().clearIfVersion().build(), keepsTtl, expiresAtMs);
-  }
-
-  /** Whether it has an option for which a frame has no column. */
-  boolean needsTxn() {
-    return keepsTtl || expiresAtMs > 0;
+  /** How many of its options set the expiry. */
+  int expiryOptions() {
+    return (request.getKeepTtl() ? 1 : 0) + (request.getTtlMs() > 0 ? 1 : 0) + (request.getExpiresAtMs() > 0 ? 1 : 0);
   }
 
   /** Why its options exclude each other, or null. */
   @Nullable String contradiction() {
-    if (expiresAtMs > 0 && (keepsTtl || request.getTtlMs() > 0)) return "expiresAt excludes ttl and keepTtl";
+    if (expiryOptions() > 1) return "A put can have only one of ttl, expiresAt and keepTtl";
     if (!request.getIfAbsent()) return null;
     if (request.hasIfVersion()) return "A put cannot have both ifAbsent and ifVersion; remove one of them";
-    return keepsTtl ? "A put cannot have both ifAbsent and keepTtl. " + KEEP_NEEDS_KEY : null;
+    return request.getKeepTtl() ? "A put cannot have both ifAbsent and keepTtl. " + KEEP_NEEDS_KEY : null;
   }
 
   /** A key that an update creates has no expiry to keep. */
   Put creating() {
-    return new Put(request, false, expiresAtMs).ifAbsent();
+    return new Put(request.toBuilder().clearKeepTtl()).ifAbsent();
   }
 
   /**
@@ -104,7 +95,7 @@ public final class Put implements Write {
    * @return a copy with this TTL
    */
   public Put ttl(Duration ttl) {
-    return new Put(request.toBuilder().setTtlMs(Bytes.millis("time to live", ttl)).build(), keepsTtl, expiresAtMs);
+    return new Put(request.toBuilder().setTtlMs(Bytes.millis("time to live", ttl)));
   }
 
   /**
@@ -115,7 +106,7 @@ public final class Put implements Write {
    * @return a copy with this expiry
    */
   public Put expiresAt(Instant time) {
-    return new Put(request, keepsTtl, expiryMillis(time));
+    return new Put(request.toBuilder().setExpiresAtMs(expiryMillis(time)));
   }
 
   /** The protocol takes 1 for any earlier time. */
@@ -132,7 +123,7 @@ public final class Put implements Write {
    * @return a copy that keeps the expiry
    */
   public Put keepTtl() {
-    return new Put(request, true, expiresAtMs);
+    return new Put(request.toBuilder().setKeepTtl(true));
   }
 
   /**
@@ -141,7 +132,7 @@ public final class Put implements Write {
    * @return a copy with this condition
    */
   public Put ifAbsent() {
-    return new Put(request.toBuilder().setIfAbsent(true).build(), keepsTtl, expiresAtMs);
+    return new Put(request.toBuilder().setIfAbsent(true));
   }
 
   /**
@@ -152,6 +143,6 @@ public final class Put implements Write {
    */
   public Put ifVersion(Version version) {
     if (request.hasIfVersion()) version.checkRepeats(Version.of(request.getIfVersion()));
-    return new Put(request.toBuilder().setIfVersion(version.toMessage()).build(), keepsTtl, expiresAtMs);
+    return new Put(request.toBuilder().setIfVersion(version.toMessage()));
   }
 }

@@ -44,17 +44,14 @@ record Request<R>(@Nullable ByteString key, Consistency consistency, @Nullable S
   }
 
   static Request<Version> put(Put put) {
-    if (put.needsTxn()) return write(put).map(WriteResult::version);
     return writing(List.of(put), rows -> rows[0].version);
   }
 
   static Request<WriteResult> write(Write write) {
-    if (write instanceof Put put && put.needsTxn()) return batch(List.of(put)).map(results -> results.get(0));
     return writing(List.of(write), rows -> resultOf(write, rows[0]));
   }
 
   static Request<List<WriteResult>> batch(List<? extends Write> writes) {
-    if (BatchTxn.isNeeded(writes)) return BatchTxn.request(writes);
     return writing(writes,
         rows -> IntStream.range(0, rows.length).mapToObj(i -> resultOf(writes.get(i), rows[i])).toList());
   }
@@ -85,12 +82,15 @@ record Request<R>(@Nullable ByteString key, Consistency consistency, @Nullable S
   }
 
   boolean isWrite() {
-    return txn != null ? txn.message().getWritesCount() > 0 : key == null && scan == null;
+    return txn != null ? txn.isWrite() : key == null && scan == null;
   }
 
   /** The shard whose leader serves the request. A scan must have a routing key. */
   int shard(int shardCount) {
-    if (txn != null && !txn.isViewRead()) return txn.homeShard(shardCount);
+    if (writes.size() > 1 || txn != null && txn.size() > 0 && !txn.isViewRead()) {
+      // The Raft group of the highest shard is the home of a transaction, and its leader coordinates the commit.
+      return keys().stream().mapToInt(each -> KeyHash.shard(KeyHash.of(each), shardCount)).max().orElseThrow();
+    }
     return KeyHash.shard(KeyHash.of(scan == null ? firstKey() : routingKeyOf(scan)), shardCount);
   }
 
@@ -126,7 +126,7 @@ record Request<R>(@Nullable ByteString key, Consistency consistency, @Nullable S
   }
 
   int rows() {
-    if (txn != null) return txn.isViewRead() ? 1 : Math.min(txn.size(), 1);
+    if (txn != null) return txn.isViewRead() || txn.isWrite() ? 1 : Math.min(txn.size(), 1);
     return isWrite() ? writes.size() : 1;
   }
 

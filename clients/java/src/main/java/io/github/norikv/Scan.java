@@ -3,14 +3,16 @@ package io.github.norikv;
 import com.google.errorprone.annotations.CheckReturnValue;
 import com.google.protobuf.ByteString;
 import com.google.protobuf.InvalidProtocolBufferException;
+import io.github.norikv.v1.DeleteRange;
+import io.github.norikv.v1.ScanEntry;
 import io.github.norikv.v1.ScanRequest;
 import io.github.norikv.v1.ScanResponse;
 import java.lang.ref.Reference;
 import java.util.ArrayList;
-import java.util.Collections;
 import java.util.Iterator;
 import java.util.List;
 import java.util.NoSuchElementException;
+import java.util.Objects;
 import java.util.Optional;
 import java.util.Spliterator;
 import java.util.Spliterators;
@@ -32,8 +34,9 @@ import org.jspecify.annotations.Nullable;
 public final class Scan implements Iterable<Entry> {
   private static final int PAGE = 1_000;
   /** The size of a page without values. */
-  static final int PAGE_KEYS = 10_000;
+  private static final int PAGE_KEYS = 10_000;
   private static final int PAGE_LIMIT_DEFAULT = 100;
+  private static final int CURSOR_LENGTH_MAX = 4_096;
 
   private final Supplier<ScanSource> sources;
   /** The span in which the scan was created. It applies to an iteration that starts outside any span. */
@@ -252,7 +255,7 @@ public final class Scan implements Iterable<Entry> {
   }
 
   /** An unset variable must not widen the range. */
-  ScanRequest.Builder rangeToDelete() {
+  DeleteRange.Builder rangeToDelete() {
     ScanBounds.check(request);
     if (isOpenRange) {
       throw NoriException.invalid("The range of a key format without a fixed name may hold other keys, and nothing was"
@@ -267,7 +270,9 @@ public final class Scan implements Iterable<Entry> {
     if (!(sources.get() instanceof ScanSource.Direct)) {
       throw NoriException.invalid("deleteRange is no part of a snapshot or transaction; pass a scan of the client");
     }
-    return request.toBuilder().clearMaxStalenessMs();
+    var range = DeleteRange.newBuilder().setPrefix(request.getPrefix()).setStartExclusive(request.getStartExclusive());
+    if (request.hasStart()) range.setStart(request.getStart());
+    return request.hasEnd() ? range.setEnd(request.getEnd()) : range;
   }
 
   private boolean isStale() {
@@ -275,10 +280,13 @@ public final class Scan implements Iterable<Entry> {
   }
 
   private ScanSource newSource() {
+    return newSource(inSnapshot == null ? !isStale() : inSnapshot);
+  }
+
+  private ScanSource newSource(boolean isInstant) {
     ScanSource source = sources.get();
     if (!(source instanceof ScanSource.Direct direct)) return source;
     OwnCalls.check(direct.session());
-    boolean isInstant = inSnapshot == null ? !isStale() : inSnapshot;
     return isInstant ? new InstantPages(direct, limit) : source;
   }
 
@@ -300,25 +308,38 @@ public final class Scan implements Iterable<Entry> {
     if (size < 1 || size > PAGE_KEYS) {
       throw NoriException.invalid("The limit of a page is " + size + "; it must be from 1 to " + PAGE_KEYS);
     }
-    PageCursor from = PageCursor.decode(request, cursor);
-    // One more entry shows whether this page is the last.
-    Scan rest = new Scan(sources, traceparent, from.range(request).build(), size + 1, Boolean.TRUE.equals(inSnapshot),
-        isOpenRange);
-    var found = new ArrayList<>(rest.new Pages(request).stream().toList());
-    Optional<String> onward = Optional.empty();
-    if (found.size() > size) {
-      found.remove((int) size);
-      onward = cursorAt(from.isBackward(), Bytes.of(found.get((int) size - 1).keyBytes()));
+    String text = Objects.requireNonNullElse(cursor, "");
+    if (text.length() > CURSOR_LENGTH_MAX) {
+      throw NoriException.invalid(
+          "The cursor is not from a page with this prefix and direction. Omit it for the first page");
     }
-    ByteString first = found.isEmpty() ? ByteString.EMPTY : Bytes.of(found.get(0).keyBytes());
-    Optional<String> back = from.key().isEmpty() ? Optional.empty() : cursorAt(!from.isBackward(), first);
-    if (!from.isBackward()) return new ScanPage(List.copyOf(found), onward, back);
-    Collections.reverse(found);
-    return new ScanPage(List.copyOf(found), back, onward);
+    var message = request.toBuilder().setCursor(ByteString.copyFromUtf8(text)).setLimit((int) size);
+    var entries = new ArrayList<Entry>();
+    try (ScanSource source = newSource(Boolean.TRUE.equals(inSnapshot))) {
+      source.checkRange(request);
+      ScanResponse part;
+      do {
+        part = source.fetch(message.build(), span()).get();
+        for (ScanEntry entry : part.getEntriesList()) entries.add(entryOf(entry));
+        message.setToken(part.getNextToken());
+      } while (!part.getNextToken().isEmpty());
+      return new ScanPage(List.copyOf(part.getBackward() ? entries.reversed() : entries), present(part.getCursor()),
+          present(part.getPrevious()));
+    }
   }
 
-  private Optional<String> cursorAt(boolean isBackward, ByteString key) {
-    return Optional.of(new PageCursor(isBackward, key).encode(request));
+  private static Optional<String> present(String cursor) {
+    return cursor.isEmpty() ? Optional.empty() : Optional.of(cursor);
+  }
+
+  private @Nullable String span() {
+    String active = Tracing.traceparent();
+    return active != null ? active : traceparent;
+  }
+
+  private Entry entryOf(ScanEntry entry) {
+    if (request.getKeysOnly()) return new Entry(entry.getKey(), null, null, entry.getExpiresAtMs());
+    return new Entry(entry.getKey(), entry.getValue(), Version.of(entry.getVersion()), entry.getExpiresAtMs());
   }
 
   /**
@@ -329,23 +350,20 @@ public final class Scan implements Iterable<Entry> {
    */
   public long count() {
     var message = request.toBuilder().setCountOnly(true).clearKeysOnly().clearWithExpiry();
-    String active = Tracing.traceparent();
-    String span = active != null ? active : traceparent;
     long count = 0;
     try (ScanSource source = newSource()) {
       source.checkRange(request);
       while (count < limit) {
         // The node chooses the page size of an unlimited count.
         if (limit < Long.MAX_VALUE) message.setLimit((int) Math.min(limit - count, PAGE_KEYS));
-        ScanResponse page = source.fetch(message.build(), span).get();
+        ScanResponse page = source.fetch(message.build(), span()).get();
         if (source.wasFirstPage()) count = 0;
-        // A transaction with buffered writes returns entries instead of a count.
-        count += page.getCount() + page.getEntriesCount();
+        count += page.getCount();
         if (page.getNextToken().isEmpty()) break;
         message.setToken(page.getNextToken());
       }
     }
-    return Math.min(count, limit);
+    return count;
   }
 
   /** {@return the entries as a stream} It needs no closing. */
@@ -389,20 +407,13 @@ public final class Scan implements Iterable<Entry> {
   private final class Pages implements Iterator<Entry> {
     private ScanResponse page = ScanResponse.getDefaultInstance();
     private int at;
-    /** How many entries of the page are within the limit. A transaction's own puts may exceed it. */
-    private int end;
     private long left = limit;
-    private final @Nullable String active = Tracing.traceparent();
+    private final @Nullable String span = span();
     private final ScanSource source = newSource();
     private @Nullable Supplier<ScanResponse> next;
 
     Pages() {
-      this(request);
-    }
-
-    /** @param given the range without a page's cursor */
-    Pages(ScanRequest given) {
-      source.checkRange(given);
+      source.checkRange(request);
       if (limit > 0) next = fetch(ByteString.EMPTY);
       // Nothing else reveals that a loop was left early.
       if (source.needsClosing()) Session.CLEANER.register(this, source::close);
@@ -420,22 +431,21 @@ public final class Scan implements Iterable<Entry> {
     private Supplier<ScanResponse> fetch(ByteString token) {
       int size = request.getKeysOnly() ? PAGE_KEYS : PAGE;
       var message = request.toBuilder().setToken(token).setLimit((int) Math.min(left, size)).build();
-      return source.fetch(message, active != null ? active : traceparent);
+      return source.fetch(message, span);
     }
 
     @Override
     public boolean hasNext() {
-      while (at == end && next != null) {
+      while (at == page.getEntriesCount() && next != null) {
         page = next.get();
         at = 0;
-        end = (int) Math.min(page.getEntriesCount(), left);
-        left -= end;
+        left -= page.getEntriesCount();
         // Prefetch the next page while the caller consumes this one.
         next = page.getNextToken().isEmpty() || left <= 0 ? null : fetch(page.getNextToken());
         if (next == null) source.onLastPage();
         Reference.reachabilityFence(this);
       }
-      if (at < end) return true;
+      if (at < page.getEntriesCount()) return true;
       source.close();
       return false;
     }
@@ -444,9 +454,7 @@ public final class Scan implements Iterable<Entry> {
     public Entry next() {
       if (!hasNext()) throw new NoSuchElementException();
       source.onEntry();
-      var entry = page.getEntries(at++);
-      if (request.getKeysOnly()) return new Entry(entry.getKey(), null, null, entry.getExpiresAtMs());
-      return new Entry(entry.getKey(), entry.getValue(), Version.of(entry.getVersion()), entry.getExpiresAtMs());
+      return entryOf(page.getEntries(at++));
     }
   }
 }

@@ -1,32 +1,33 @@
 package io.github.norikv;
 
 import com.google.protobuf.ByteString;
-import io.github.norikv.v1.KeyRange;
 import io.github.norikv.v1.ScanEntry;
 import io.github.norikv.v1.ScanRequest;
 import io.github.norikv.v1.ScanResponse;
 import io.github.norikv.v1.TxnWrite;
 import io.github.norikv.v1.TxnWrite.Kind;
 import java.util.Collection;
+import java.util.HashMap;
 import java.util.Map;
-import java.util.TreeMap;
-import org.jspecify.annotations.Nullable;
 
-/** Merges the writes that a transaction had buffered at the start of one scan or count into its pages. */
+/** Shows a scan the writes that its transaction had buffered at its start. The node merges their keys into its pages. */
 final class ScanOverlay {
-  /** The writes in the scan's range that no page has covered yet. */
-  private final Map<ByteString, TxnWrite> pending = new TreeMap<>(Bytes.ORDER);
-  private final boolean hasWrites;
+  private final Map<ByteString, TxnWrite> writes = new HashMap<>();
+  private final boolean withExpiry;
 
   /** Throws if the scan needs the result of an increment. */
-  ScanOverlay(ScanRequest scan, Collection<TxnWrite> writes) {
-    boolean needsCounters = scan.getWithExpiry() || !scan.getKeysOnly() && !scan.getCountOnly();
-    for (TxnWrite write : writes) {
-      if (!contains(scan, write.getKey()) || write.getKind() == Kind.KIND_TOUCH && !scan.getWithExpiry()) continue;
+  ScanOverlay(ScanRequest scan, Collection<TxnWrite> buffered) {
+    withExpiry = scan.getWithExpiry();
+    boolean needsCounters = withExpiry || !scan.getKeysOnly() && !scan.getCountOnly();
+    for (TxnWrite write : buffered) {
+      if (!contains(scan, write.getKey())) continue;
       if (write.getKind() == Kind.KIND_INCREMENT && needsCounters) throw WriteBuffer.unknownCounter(write.getKey());
-      pending.put(write.getKey(), write);
+      writes.put(write.getKey(), write);
     }
-    hasWrites = !pending.isEmpty();
+    if (writes.size() > TxnCodec.OPERATIONS_MAX) {
+      throw NoriException.invalid(
+          "The transaction has " + writes.size() + " writes; the limit is " + TxnCodec.OPERATIONS_MAX);
+    }
   }
 
   static boolean contains(ScanRequest range, ByteString key) {
@@ -36,43 +37,28 @@ final class ScanOverlay {
         && (range.getEndInclusive() ? fromEnd <= 0 : fromEnd < 0);
   }
 
-  private static boolean contains(KeyRange range, ByteString key) {
-    return Bytes.ORDER.compare(key, range.getStart()) >= 0
-        && (range.getEnd().isEmpty() || Bytes.ORDER.compare(key, range.getEnd()) < 0);
-  }
-
-  /** A count needs the keys, to know which writes change it. Deleted keys must cost no further requests. */
-  ScanRequest widen(ScanRequest page) {
-    if (!hasWrites) return page;
-    long deletes = pending.values().stream().filter(write -> write.getKind() == Kind.KIND_DELETE).count();
-    long limit = page.getLimit() == 0 ? Scan.PAGE_KEYS : Math.min(page.getLimit() + deletes, Scan.PAGE_KEYS);
-    return page.toBuilder().setLimit((int) limit).setKeysOnly(page.getKeysOnly() || page.getCountOnly())
-        .clearCountOnly().build();
-  }
-
-  /** The result may have more entries than the request's limit. */
-  ScanResponse merge(ScanRequest request, ScanResponse page) {
-    if (pending.isEmpty()) return page;
-    var entries = new TreeMap<ByteString, ScanEntry>(Bytes.ORDER);
-    for (ScanEntry entry : page.getEntriesList()) entries.put(entry.getKey(), entry);
-    for (var each = pending.values().iterator(); each.hasNext();) {
-      TxnWrite write = each.next();
-      if (!contains(page.getCovered(), write.getKey())) continue;
-      entries.compute(write.getKey(), (key, stored) -> apply(write, stored, request.getWithExpiry()));
-      each.remove();
+  ScanRequest withKeys(ScanRequest page) {
+    var request = page.toBuilder();
+    for (TxnWrite write : writes.values()) {
+      if (write.getKind() == Kind.KIND_DELETE) request.addRemovedKeys(write.getKey());
+      else if (write.getKind() != Kind.KIND_TOUCH) request.addAddedKeys(write.getKey());
     }
-    var ordered = request.getReverse() ? entries.descendingMap() : entries;
-    return page.toBuilder().clearEntries().addAllEntries(ordered.values()).build();
+    return request.build();
   }
 
-  private static @Nullable ScanEntry apply(TxnWrite write, @Nullable ScanEntry stored, boolean withExpiry) {
-    if (write.getKind() == Kind.KIND_DELETE) return null;
+  ScanResponse apply(ScanResponse page) {
+    if (writes.isEmpty()) return page;
+    return page.toBuilder().clearEntries().addAllEntries(page.getEntriesList().stream().map(this::apply).toList())
+        .build();
+  }
+
+  private ScanEntry apply(ScanEntry stored) {
+    TxnWrite write = writes.get(stored.getKey());
+    if (write == null) return stored;
+    var entry = stored.toBuilder();
+    if (write.getKind() != Kind.KIND_TOUCH) entry.setValue(write.getValue()).clearVersion();
+    if (!withExpiry || write.getKind() == Kind.KIND_PUT_KEEP_TTL) return entry.build();
     long expiresAtMs = write.getTtlMs() == 0 ? write.getExpiresAtMs() : System.currentTimeMillis() + write.getTtlMs();
-    if (write.getKind() == Kind.KIND_TOUCH) {
-      return stored == null ? null : stored.toBuilder().setExpiresAtMs(expiresAtMs).build();
-    }
-    if (write.getKind() == Kind.KIND_PUT_KEEP_TTL && stored != null) expiresAtMs = stored.getExpiresAtMs();
-    var entry = ScanEntry.newBuilder().setKey(write.getKey()).setValue(write.getValue());
-    return (withExpiry ? entry.setExpiresAtMs(expiresAtMs) : entry).build();
+    return entry.setExpiresAtMs(expiresAtMs).build();
   }
 }

@@ -2,6 +2,7 @@ package io.github.norikv;
 
 import com.google.protobuf.ByteString;
 import io.github.norikv.NoriException.Code;
+import io.github.norikv.v1.GetMany;
 import io.github.norikv.v1.KeyRange;
 import io.github.norikv.v1.ScanRequest;
 import io.github.norikv.v1.ScanResponse;
@@ -140,7 +141,7 @@ final class TransactRun {
     return use(() -> {
       var missing = keys.stream().filter(key -> !writes.changes(key) && !reads.containsKey(key)).toList();
       try {
-        var found = ViewRequests.readInParts(missing, this::sendInView);
+        var found = ViewRequests.readInParts(missing, GetMany.GET_MANY_KEEP, this::sendInView);
         for (int i = 0; i < missing.size(); i++) reads.put(missing.get(i), found.get(i));
       } catch (NoriException e) {
         throw fail(e, missing.get(0), "a key");
@@ -159,7 +160,7 @@ final class TransactRun {
         return () -> call(() -> use(() -> {
           Request.page(request).check();
           if (overlay == null) overlay = new ScanOverlay(request, writes.all());
-          return overlay.merge(request, page(overlay.widen(request)));
+          return overlay.apply(page(overlay.withKeys(request)));
         }));
       }
 

@@ -10,7 +10,6 @@ import io.github.norikv.v1.TxnRequest;
 import io.github.norikv.v1.TxnResponse;
 import io.github.norikv.v1.TxnWrite.Builder;
 import io.github.norikv.v1.TxnWrite.Kind;
-import java.util.ArrayList;
 import java.util.HashSet;
 import java.util.List;
 import java.util.Optional;
@@ -32,6 +31,10 @@ final class TxnCodec {
       return message.getChecksCount() + message.getReadsCount() + message.getWritesCount();
     }
 
+    boolean isWrite() {
+      return message.getWritesCount() > 0 || message.hasDeleteRange();
+    }
+
     /** Whether it opens, reads, renews or closes a view. */
     boolean isViewRead() {
       return message.getChecksCount() + message.getWritesCount() == 0
@@ -39,24 +42,18 @@ final class TxnCodec {
     }
 
     boolean isKeyless() {
-      return size() == 0 && message.getScanPrefix().isEmpty() && !KeyHash.hasTag(message.getSnapshotPrefix());
+      return size() == 0 && routingPrefix().isEmpty();
+    }
+
+    private ByteString routingPrefix() {
+      if (message.hasDeleteRange()) return message.getDeleteRange().getPrefix();
+      return KeyHash.hasTag(message.getSnapshotPrefix()) ? message.getSnapshotPrefix() : message.getScanPrefix();
     }
 
     ByteString firstKey() {
-      if (size() == 0 && KeyHash.hasTag(message.getSnapshotPrefix())) return message.getSnapshotPrefix();
-      if (size() == 0) return isKeyless() ? NO_KEY : message.getScanPrefix();
+      if (size() == 0) return isKeyless() ? NO_KEY : routingPrefix();
       if (message.getChecksCount() > 0) return message.getChecks(0).getKey();
       return message.getReadsCount() > 0 ? message.getReads(0) : message.getWrites(0).getKey();
-    }
-
-    /** The highest shard. Its Raft group is the transaction's home, whose leader coordinates the commit. */
-    int homeShard(int shardCount) {
-      var keys = new ArrayList<>(message.getReadsList());
-      for (var check : message.getChecksList()) keys.add(check.getKey());
-      for (var write : message.getWritesList()) keys.add(write.getKey());
-      int highest = 0;
-      for (ByteString key : keys) highest = Math.max(highest, KeyHash.shard(KeyHash.of(key), shardCount));
-      return highest;
     }
 
     /** Throws {@code INVALID_ARGUMENT}. */
@@ -147,10 +144,10 @@ final class TxnCodec {
   private static Builder encode(TxnWrite write) {
     if (write instanceof Put put) {
       var request = put.request;
-      Kind plain = put.expiresAtMs > 0 ? Kind.KIND_PUT_EXPIRES_AT : Kind.KIND_PUT;
-      Kind kind = put.keepsTtl ? Kind.KIND_PUT_KEEP_TTL : plain;
+      Kind plain = request.getExpiresAtMs() > 0 ? Kind.KIND_PUT_EXPIRES_AT : Kind.KIND_PUT;
+      Kind kind = request.getKeepTtl() ? Kind.KIND_PUT_KEEP_TTL : plain;
       return write(kind, request.getKey()).setValue(request.getValue()).setTtlMs(request.getTtlMs())
-          .setExpiresAtMs(put.expiresAtMs);
+          .setExpiresAtMs(request.getExpiresAtMs());
     }
     if (write instanceof Delete delete) return write(Kind.KIND_DELETE, delete.request.getKey());
     if (write instanceof Touch touch) return write(Kind.KIND_TOUCH, touch.key).setTtlMs(touch.ttlMs);

@@ -113,9 +113,9 @@ public final class UpdateAction {
     if (this == KEEP) return null;
     if (this == DELETE) return found.map(entry -> Delete.of(key).ifVersion(entry.version())).orElse(null);
     Put put = putOfKey.apply(key);
-    boolean hasExpiryOption = put.needsTxn() || put.request.getTtlMs() > 0;
+    boolean hasExpiryOption = put.expiryOptions() > 0;
     if (persists && hasExpiryOption) throw NoriException.invalid("persist excludes ttl, expiresAt and keepTtl");
-    if (put.keepsTtl && put.request.getTtlMs() > 0) throw NoriException.invalid("ttl excludes keepTtl");
+    if (put.request.getKeepTtl() && put.request.getTtlMs() > 0) throw NoriException.invalid("ttl excludes keepTtl");
     if (put.contradiction() != null) throw NoriException.invalid(put.contradiction());
     if (found.isEmpty()) return put.creating();
     // A touch keeps the version, so even a key that was read without an expiry may have one by now.

@@ -1,14 +1,13 @@
 package io.github.norikv;
 
 import com.google.protobuf.ByteString;
-import io.github.norikv.NoriException.Code;
+import io.github.norikv.v1.GetMany;
 import io.github.norikv.v1.TxnRequest;
 import io.github.norikv.v1.TxnResponse;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
 import java.util.function.Function;
-import java.util.stream.IntStream;
 
 /** The protocol that snapshots and callback transactions share. See clients/views.md. */
 final class ViewRequests {
@@ -19,23 +18,22 @@ final class ViewRequests {
     throw TxnCodec.malformed("it has no view");
   }
 
-  static List<Optional<Entry>> entries(List<ByteString> keys, TxnResponse response) {
-    if (response.getReadsCount() != keys.size()) throw TxnCodec.malformed("it does not have one result per read");
-    return IntStream.range(0, keys.size()).mapToObj(i -> TxnCodec.entryOf(keys.get(i), response.getReads(i))).toList();
-  }
-
-  /** Halves its requests while a node refuses them, because the values may be too large for one response. */
-  static List<Optional<Entry>> readInParts(List<ByteString> keys, Function<TxnRequest.Builder, TxnResponse> send) {
-    var found = new ArrayList<Optional<Entry>>();
-    int size = TxnCodec.OPERATIONS_MAX;
-    while (found.size() < keys.size()) {
-      var part = keys.subList(found.size(), Math.min(keys.size(), found.size() + size));
-      try {
-        found.addAll(entries(part, send.apply(TxnRequest.newBuilder().addAllReads(part))));
-      } catch (NoriException e) {
-        if (e.code() != Code.INVALID_ARGUMENT || part.size() == 1) throw e;
-        size = part.size() / 2;
-      }
+  /**
+   * Reads any number of keys. Each response has the first results that fit.
+   *
+   * @param last {@code GET_MANY_LAST} lets the node close the view after the last keys
+   */
+  static List<Optional<Entry>> readInParts(List<ByteString> keys, GetMany last,
+      Function<TxnRequest.Builder, TxnResponse> send) {
+    var found = new ArrayList<Optional<Entry>>(keys.size());
+    for (int size = TxnCodec.OPERATIONS_MAX; found.size() < keys.size();) {
+      int end = Math.min(keys.size(), found.size() + size);
+      var part = keys.subList(found.size(), end);
+      TxnResponse response = send.apply(
+          TxnRequest.newBuilder().addAllReads(part).setGetMany(end == keys.size() ? last : GetMany.GET_MANY_KEEP));
+      size = response.getReadsCount();
+      if (size == 0 || size > part.size()) throw TxnCodec.malformed("it lacks the results of the first keys");
+      for (int i = 0; i < size; i++) found.add(TxnCodec.entryOf(part.get(i), response.getReads(i)));
     }
     return found;
   }

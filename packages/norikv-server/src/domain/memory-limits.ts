@@ -197,6 +197,13 @@ export const LIMITS = {
   },
   keyWaiters: { size: steps(2048, 4096, 100_000), cost: SMALL_OBJECTS, feature: 'transactions', sharing: 'reserve' },
   readSetBytes: { size: steps(2 * MIB, 4 * MIB, 32 * MIB), cost: HEAP, feature: 'transactions', sharing: 'evicts' },
+  /** The keys that one transaction of a range delete removes. */
+  rangeDeleteKeys: {
+    size: fixed(PROTOCOL.txnOperationsMax),
+    cost: COUNTED,
+    feature: 'transactions',
+    sharing: 'drains',
+  },
   /** The different instants of open snapshots. Each slows compaction a little. */
   snapshots: { size: fixed(4096), cost: UNSIZED, feature: 'transactions', sharing: 'reserve' },
   /** What open snapshots keep of the transactions that were in progress. */

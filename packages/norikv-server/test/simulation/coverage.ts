@@ -32,6 +32,7 @@ const REQUIRED = {
   },
   membership: { common: [], rare: ['init interrupted'] },
   keySamples: { common: ['keys sampled'], rare: ['sample lacked a member'] },
+  rangeDeletes: { common: ['range deleted', 'range deleted beside writes'], rare: ['small range seen whole'] },
   scanPeers: {
     common: ['exact entries checked', 'exact count checked', 'prefix deleted'],
     rare: [],

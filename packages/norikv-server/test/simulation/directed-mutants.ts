@@ -7,6 +7,7 @@ import { EMPTYING_MUTANTS } from './emptying-mutants.js';
 import { ENCRYPTION_MUTANTS } from './encryption-mutants.js';
 import { type DirectedMutant, directed, patch, raft, testsOf } from './mutant.js';
 import { ONLY_GROUP_MUTANTS } from './only-group-mutants.js';
+import { RANGE_DELETE_MUTANTS } from './range-delete-mutants.js';
 import { DIRECTED_SCAN_MUTANTS } from './scan-mutants.js';
 import { SHARED_LOCK_MUTANTS } from './shared-lock-mutants.js';
 import { SPLIT_MUTANTS } from './split-mutants.js';
@@ -380,6 +381,7 @@ export const DIRECTED_MUTANTS: readonly DirectedMutant[] = [
   ...ENCRYPTION_MUTANTS,
   ...DIRECTED_SCAN_MUTANTS,
   ...DIRECTED_SNAPSHOT_MUTANTS,
+  ...RANGE_DELETE_MUTANTS,
   ...TWO_PHASE_COMMIT_MUTANTS,
   ...TXN_VIEW_MUTANTS,
   ...CONTENTION_MUTANTS,

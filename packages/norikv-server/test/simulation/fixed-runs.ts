@@ -26,6 +26,7 @@ export const CI_RUNS = runsOf({
   scans: [2],
   keyFiles: [43],
   scanPeers: [47],
+  rangeDeletes: [1],
   largeValues: [15],
   greedy: [8],
   clockDrift: [10],

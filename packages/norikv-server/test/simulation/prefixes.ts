@@ -12,12 +12,12 @@ const KEYS_MAX = 24;
 const valueFor = (key: string): string => `value of ${key}`;
 
 /** Rethrows an error that no fault explains. */
-const tolerate = (error: unknown): void => {
+export const tolerate = (error: unknown): void => {
   if (!(error instanceof NoriError)) throw error;
   if (error.code !== 'OUTCOME_UNKNOWN' && !isExpectedError(error.code)) throw error;
 };
 
-const expectSame = (what: string, found: unknown, expected: unknown): void => {
+export const expectSame = (what: string, found: unknown, expected: unknown): void => {
   if (String(found) !== String(expected)) throw new Error(`${what} returned [${found}] instead of [${expected}]`);
 };
 
@@ -70,7 +70,7 @@ export const fillAndDeletePrefix = async (sim: Simulation, owner: Caller, rng: R
   await sim.pause(rng.range(100, 1000));
 };
 
-const resetSoon = async (sim: Simulation, { name }: Caller, rng: Rng): Promise<void> => {
+export const resetSoon = async (sim: Simulation, { name }: Caller, rng: Rng): Promise<void> => {
   await sim.pause(rng.range(2, 30));
   for (const { nodeId } of sim.nodes) sim.disconnect(name, nodeId);
 };

@@ -14,6 +14,7 @@ export type Job =
   | 'scan'
   | 'scanLive'
   | 'prefix'
+  | 'erase'
   | 'batch'
   | 'chain'
   | 'transact'
@@ -241,6 +242,12 @@ const BASIC = {
   failover: {
     faults: [['partitioned', 'peerLinkHeld', 'quorumLost'], ['readsAtDeposedLeader']],
     callers: { write: PLAIN },
+  },
+  rangeDeletes: {
+    nodes: [3, 3, 5],
+    groups: 4,
+    faults: [MIXED, ['killed', 'stopped', 'partitioned', 'requestsStalled', 'responsesHeld', 'clientReset']],
+    callers: { write: ['forwarded'], erase: ['sdk', 'sdk', 'sdk'] },
   },
   leases: {
     nodes: [3, 3, 5],
@@ -664,6 +671,7 @@ const SPLITS = {
   splitSteps: splitting({ faults: [], callers: TWO, insertsKeys: true }, TWO, 300, 1),
   splitOneNode: splitting({ ...TXNS, nodes: [1], faults: [ALONE] }, FEW_TXNS, 300, 0.5),
   splitScans: splitting(BASIC.scans, FEW_SCANS),
+  splitRangeDeletes: splitting(BASIC.rangeDeletes, BASIC.rangeDeletes.callers),
   splitRetries: splitting({ ...BASIC.retries, faults: [BASIC.retries.faults[0]!, ['responsesHeld']] }, { write: FEW }),
   splitTxns: splitting(CROSS_GROUP.crossMixed, { ...FEW_TXNS, transact: ['sdk'], follow: ['sdk', 'plain'] }, 600),
   splitViews: splitting(

@@ -27,6 +27,7 @@ import type { RecordedWrite } from './caller.js';
 import { type GossipEndpoints, startGossip } from './gossip.js';
 import { type ClockSpread, NodeClock } from './node-clock.js';
 import type { Profile } from './profiles.js';
+import { RANGE_DELETE_KEYS } from './range-deletes.js';
 import type { Version } from './requesters.js';
 import { DISK_BYTES } from './slow-follower.js';
 import type { Splits } from './splits.js';
@@ -406,7 +407,7 @@ export class SimulatedNode {
     const own = net.of(process);
     return {
       automaticSplitMs: profile.splits?.automaticMs,
-      limits: profile.budgets,
+      limits: profile.callers.erase ? { ...profile.budgets, rangeDeleteKeys: RANGE_DELETE_KEYS } : profile.budgets,
       inspect: (parts) => {
         current.parts = parts;
         current.isRestarting = current.running !== undefined;

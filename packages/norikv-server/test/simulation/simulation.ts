@@ -23,6 +23,7 @@ import { ClockSpread } from './node-clock.js';
 import { type Plan, type PlannedFault, SHORT_MS } from './plan.js';
 import { fillAndDeletePrefix } from './prefixes.js';
 import { type Job, PROFILES, type Profile } from './profiles.js';
+import { deleteBesideWrites } from './range-deletes.js';
 import { checkContact } from './readiness.js';
 import { loseQuorumAndRecover } from './recovery.js';
 import { replaceAndReinstate } from './replaced-cluster.js';
@@ -440,6 +441,7 @@ export class Simulation {
       else if (job === 'watch') await this.#watch(caller, rng);
       else if (job === 'chain') await writeChainLink(this, caller, rng, round);
       else if (job === 'prefix') await fillAndDeletePrefix(this, caller, rng, round);
+      else if (job === 'erase') await deleteBesideWrites(this, caller, rng, round);
       else if (job === 'batch') await scanDuringBatch(this, caller, rng, round);
       else if (job === 'scan' || job === 'scanLive') await this.#scan(job, caller, rng);
       else await this.transactions!.work(job, caller, rng);

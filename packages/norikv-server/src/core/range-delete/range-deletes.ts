@@ -4,6 +4,7 @@ import { type GroupId, groupIdAt } from '../../domain/cluster/groups.js';
 import type { KeyRange } from '../../domain/kv/scan-range.js';
 import type { Txn, TxnResult } from '../../domain/kv/txn.js';
 import type { TxnMessage } from '../../domain/kv/txn-message.js';
+import { limitsOf, type MemoryLimited } from '../../domain/memory-limits.js';
 import { asNodeError, NodeError } from '../../domain/node-error.js';
 import type { KvOperations, ScanPage, TxnRequest } from '../../ports/kv.js';
 import { readFirstKeys } from '../requests/first-reads.js';
@@ -24,7 +25,7 @@ const LOSSES_MAX = 8;
 /** With more bytes of waiting keys, a whole page beside them could exceed the size of a request. */
 const WAITING_BYTES_MAX = LIMITS.scanPageBytesMax / 4;
 
-export interface RangeDeletesDependencies extends RangeRecordDependencies {
+export interface RangeDeletesDependencies extends RangeRecordDependencies, MemoryLimited {
   readonly router: Router;
   /** Forwards requests to their leaders. */
   readonly forwarder: KvOperations;
@@ -110,7 +111,7 @@ export class RangeDeletes {
 
   /** The most keys of one transaction. Below feature level 16, a leader counts each key's check too. */
   get #txnKeysMax(): number {
-    return LIMITS.txnOperationsMax / (this.#deps.featureLevel() >= RANGE_RECORDS_LEVEL ? 1 : 2);
+    return limitsOf(this.#deps).rangeDeleteKeys / (this.#deps.featureLevel() >= RANGE_RECORDS_LEVEL ? 1 : 2);
   }
 
   /** The next page. Undefined: the step needs no further keys. `lost`: the snapshot has ended, or is unreachable. */

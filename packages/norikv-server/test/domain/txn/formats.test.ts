@@ -1,5 +1,5 @@
 // Entry formats 5, 6 and 8, applied state formats 7, 8 and 11, and effect record formats 3 and 4.
-// NORI_UPDATE_GOLDEN=cross-group, shared-locks, copies or absolute-expiry writes that golden file if it is missing.
+// NORI_UPDATE_GOLDEN=cross-group, or another name of golden/, writes that file if it is missing.
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { Rng, roundsFromEnv, seedFromEnv } from 'nori-testkit';
 import { expect, test } from 'vitest';
@@ -329,4 +329,15 @@ test('puts with an absolute expiry keep their bytes, and are deletes from that t
     ['put', 'a 2', TIME_MS + 11],
     ['delete', 'old 2', 0],
   ]);
+});
+
+test('range records keep their bytes, and change no key', () => {
+  const commands = [
+    { clientId: 'ab'.repeat(16), start: utf8('old'), end: utf8('ole') },
+    { clientId: '', start: utf8(''), end: utf8('') },
+  ].map((range) => ({ identity: undefined, operations: [], txn: undefined, range }));
+  const [entry] = goldenOf('range-records', { entry: entryOf(commands, TIME_MS) });
+  expect(decodeEntry({ group: GROUP, ...OLD }, entry).commands).toEqual(commands);
+  const { record } = apply(new GroupStateMachine(GROUP, MULTI_SHARD_LIMITS), entry);
+  expect(changesOf({ term: 3, index: 1, timeMs: TIME_MS, commands }, record)).toEqual([]);
 });

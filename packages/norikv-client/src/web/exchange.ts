@@ -43,7 +43,10 @@ export class Exchange {
   readonly sender: Sender;
   /** When the attempt began, or part of a response other than a health check's last arrived. */
   progressMs = performance.now();
+  isAborted = false;
   readonly #aborter = new AbortController();
+  /** The requests and streams that have not ended. Without any, no signal is aborted, which costs a tenth of a get. */
+  #open = 0;
   #isCounted = true;
 
   constructor(context: CallContext, endpoint: Endpoint, sender: Sender) {
@@ -52,10 +55,6 @@ export class Exchange {
     this.sender = sender;
     endpoint.attempts++;
     endpoint.attemptBytes += sender.bytes;
-  }
-
-  get isAborted(): boolean {
-    return this.#aborter.signal.aborted;
   }
 
   /** Stops counting the attempt as in flight. Unlike {@link abort}, any request of an edge function may call this. */
@@ -68,7 +67,8 @@ export class Exchange {
 
   abort(): void {
     this.release();
-    this.#aborter.abort();
+    this.isAborted = true;
+    if (this.#open > 0) this.#aborter.abort();
   }
 
   /** Calls a method of `Kv`. A node of another cluster refuses it. */
@@ -159,10 +159,12 @@ export class Exchange {
       };
       let timer = setTimeout(abortIfDue, timeoutMs);
       signal.addEventListener('abort', abort);
+      this.#open++;
       const reply = await check.checkHealth();
+      this.#open--;
       signal.removeEventListener('abort', abort);
       clearTimeout(timer);
-      if (!check.isAborted || signal.aborted) return reply;
+      if (!check.isAborted || this.isAborted) return reply;
     }
   }
 
@@ -177,12 +179,13 @@ export class Exchange {
     const { url } = endpoint;
     const { token } = this.sender;
     const { signal } = this.#aborter;
-    if (signal.aborted) return { result: { code: 'CANCELLED', message: 'Not sent', isUnsent: true } };
+    if (this.isAborted) return { result: { code: 'CANCELLED', message: 'Not sent', isUnsent: true } };
     const startedMs = performance.now();
     const onProgress = (): void => {
       endpoint.heardMs = performance.now();
       if (read !== undefined) this.progressMs = endpoint.heardMs;
     };
+    this.#open++;
     try {
       const response = await this.context.options.fetch(`${url}/${path}`, {
         ...this.context.options.cacheOption,
@@ -201,6 +204,8 @@ export class Exchange {
       if (response.headers.has(QUORUM_HEADER)) endpoint.noQuorumMs = endpoint.heardMs;
       this.context.endpoints.hasResponded = true;
       const result = await (read ?? readResponse)(url, response, onProgress);
+      // Any other reader leaves its stream open.
+      if (read === undefined || read === readResponse) this.#open--;
       if (!(result instanceof Uint8Array) && result.isUnreachable) endpoint.forget();
       const clusterId = response.headers.get(CLUSTER_ID_HEADER) ?? undefined;
       return { result, clusterId, revision: Number(response.headers.get(REVISION_HEADER)) };

@@ -1,5 +1,5 @@
-// The `Kv` service for connect-node. It serves the callers that do not use plain gRPC; those that do are served by
-// pipeline-stream.ts, unary-stream.ts and watch-stream.ts, which share their logic with this file.
+// The `Kv` service for connect-node. It serves the calls that pipeline-stream.ts, unary-stream.ts, watch-stream.ts and
+// connect-unary.ts do not, and shares its logic with them.
 import { fromBinary, toBinary } from '@bufbuild/protobuf';
 import { createContextKey, type HandlerContext, type ServiceImpl } from '@connectrpc/connect';
 import {
@@ -107,6 +107,7 @@ export const kvService = (parts: RunnerContext, notices: NoticeSources): Service
     deadlineMs: deadlineOf(context),
     signal: context.signal,
     disconnect: context.signal,
+    pool: poolOf(context),
   });
 
   return {
@@ -133,14 +134,13 @@ export const kvService = (parts: RunnerContext, notices: NoticeSources): Service
 
     async txn(request, context) {
       // Converting through bytes gives all protocols the same validation.
-      const fields = decodeTxnRequest(toBinary(TxnRequestSchema, request));
-      const txn = fields.openView === undefined ? fields : { ...fields, pool: poolOf(context) };
+      const txn = decodeTxnRequest(toBinary(TxnRequestSchema, request));
       const result = await callsOf(context).txn(txn, request.identity, callOf(context));
       return fromBinary(TxnResponseSchema, encodeTxnResponse(result));
     },
 
     async openView(request, context) {
-      return { view: await callsOf(context).openView(request, callOf(context), poolOf(context)) };
+      return { view: await callsOf(context).openView(request, callOf(context)) };
     },
 
     async closeView(request, context) {

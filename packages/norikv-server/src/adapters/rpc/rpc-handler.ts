@@ -50,10 +50,12 @@ import { bearerToken } from '../requests/bearer-token.js';
 import type { Gate } from '../requests/gate.js';
 import type { Readiness } from '../requests/readiness.js';
 import { WatchCall, type Watches } from '../requests/watch-call.js';
+import { rpcOrigin } from '../telemetry/call-origin.js';
 import type { RequestMetrics } from '../telemetry/request-metrics.js';
 import { adminService } from './admin-service.js';
 import { callTimeoutMs, dropExcessiveTimeout, withinTimeout } from './call-timeout.js';
 import { checkCluster } from './cluster-check.js';
+import { ConnectUnaryCall, isPlainConnectCall } from './connect-unary.js';
 import { connectError, toConnectError } from './error-details.js';
 import { grpcTrailers } from './grpc-status.js';
 import { readAsText } from './grpc-web-text.js';
@@ -65,6 +67,7 @@ import { methodEndpoint } from './method-needs.js';
 import { reflectionService } from './reflection-service.js';
 import { gzip, limitRequestBody } from './request-limit.js';
 import { closeAfterResponse, ResponseWriter, sendTrailersOnly } from './send-response.js';
+import { UNARY_METHODS } from './unary-methods.js';
 import { usersService } from './users-service.js';
 import { inSlices, WATCH_PATH } from './watch-stream.js';
 
@@ -282,6 +285,14 @@ export const createRpcHandler = (context: RpcContext): RpcHandler => {
       check?.error ??
       (isKvCall ? overload?.() : undefined) ??
       (authentication instanceof Refusal ? await authentication.error : authentication);
+    const method = isPlainConnectCall(request.method, request.headers) && UNARY_METHODS.get(handler.requestPath);
+    if (method && verdict !== undefined && !(verdict instanceof NodeError)) {
+      const { clock, metrics } = context;
+      const tracing = context.tracing?.within(rpcOrigin('connectrpc', handler.requestPath.slice(1), request.headers));
+      const parts = { node: verdict.forwarder, account, clock, metrics, logger, tracing };
+      const pool = check === undefined ? 'plain' : 'retrying';
+      return new ConnectUnaryCall(request as IncomingMessage, response as ServerResponse, parts, pool).serve(method);
+    }
     // Connect builds a URL from the authority, but gRPC clients may send a list of nodes there. Only the path matters.
     request.headers['stream' in request ? ':authority' : 'host'] = 'node';
     const values = createContextValues().set(VERDICT, verdict).set(ACCOUNT, account);

@@ -21,6 +21,8 @@ export interface CallContext {
   readonly signal: AbortSignal;
   /** A cheaper form of `signal`, for writes. */
   readonly disconnect: DisconnectSignal;
+  /** Set if the caller's requests may share a small pool of connections. */
+  readonly pool?: PooledCaller;
 }
 
 /** Whether `signal` was aborted by the deadline. Operations enforce their deadline themselves. */
@@ -72,13 +74,13 @@ export class UnaryCalls {
   }
 
   async txn(txn: TxnMessage, identity: WriteIdentity | undefined, call: CallContext): Promise<TxnResult> {
-    return this.#operations.txn(txn, toIdentity(identity), call.deadlineMs, call.disconnect);
+    const message = txn.openView === undefined ? txn : { ...txn, pool: call.pool };
+    return this.#operations.txn(message, toIdentity(identity), call.deadlineMs, call.disconnect);
   }
 
   async openView(
     { kind, prefix, consistency: level }: OpenViewRequest,
-    { deadlineMs, disconnect }: CallContext,
-    pool?: PooledCaller,
+    { deadlineMs, disconnect, pool }: CallContext,
   ): Promise<Uint8Array> {
     const consistency = toConsistency(level);
     if (consistency === 'stale_ok') throw viewFreshnessProblem({ consistency, maxStalenessMs: 0 });

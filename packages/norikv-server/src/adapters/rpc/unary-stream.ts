@@ -24,9 +24,9 @@ const GZIP_HEAD = { ...HEAD, 'grpc-encoding': 'gzip' };
 const WITH_TRAILERS = { waitForTrailers: true, sendDate: false };
 const TRAILERS_OK = grpcTrailers(undefined);
 /** Smaller responses are not worth compressing. */
-const COMPRESSED_BYTES_MIN = 1024;
+export const COMPRESSED_BYTES_MIN = 1024;
 
-const LISTS_GZIP = /(^|,)\s*gzip\s*(,|$)/;
+export const LISTS_GZIP = /(^|,)\s*gzip\s*(,|$)/;
 
 /**
  * Serves one unary stream. A success is sent as headers, message and trailers. It is compressed if the request was,

@@ -26,7 +26,7 @@ const doubles = fc.array(double, { maxLength: 8 });
 const anyFrame = fc
   .record({
     firstId: uint32,
-    kinds: fc.uint8Array({ maxLength: 8, max: 7 }),
+    kinds: fc.uint8Array({ maxLength: 8, max: 9 }),
     keys: fc.array(bytes, { maxLength: 8 }),
     values: fc.array(fc.oneof(bytes, fc.uint8Array({ minLength: 100, maxLength: 300 })), { maxLength: 8 }),
     consistencies: fc.uint8Array({ maxLength: 8, max: 5 }),
@@ -70,7 +70,7 @@ interface Row {
 
 const rows: fc.Arbitrary<Row[]> = fc.array(
   fc.record({
-    kind: fc.integer({ min: 1, max: 6 }),
+    kind: fc.integer({ min: 1, max: 8 }),
     key: bytes,
     value: bytes,
     consistency: fc.integer({ min: 0, max: 3 }),
@@ -95,7 +95,9 @@ const columnsOf = (input: Row[], firstId: number): { frame: OperationFrame; seen
   let group = -1;
   const counts: number[] = new Array(input.length).fill(0);
   input.forEach((r, row) => {
-    const { kind } = r;
+    const [keepTtl, isAbsolute] = [r.kind === 7, r.kind === 8];
+    const kind = keepTtl || isAbsolute ? 2 : r.kind;
+    const ifAbsent = kind === 2 && !keepTtl && r.ifAbsent;
     const write = kind === 2 || kind === 3 || kind === 5;
     frame.keys.push(r.key);
     frame.timeoutsMs.push(r.timeoutMs);
@@ -108,12 +110,12 @@ const columnsOf = (input: Row[], firstId: number): { frame: OperationFrame; seen
       frame.traceRows.push(row);
       frame.traceparents.push(r.traceparent);
     }
-    const ttlMs = kind === 2 ? r.ttlMs : 0;
-    if (ttlMs > 0) {
+    const timeMs = kind === 2 && !keepTtl ? r.ttlMs : 0;
+    if (timeMs > 0) {
       frame.ttlRows.push(row);
-      frame.ttlsMs.push(ttlMs);
+      frame.ttlsMs.push(timeMs);
     }
-    if (kind === 2 && r.ifAbsent) frame.ifAbsentRows.push(row);
+    if (ifAbsent) frame.ifAbsentRows.push(row);
     const ifVersion = write && kind !== 5 ? r.ifVersion : undefined;
     if (ifVersion) {
       frame.ifVersionRows.push(row);
@@ -145,8 +147,10 @@ const columnsOf = (input: Row[], firstId: number): { frame: OperationFrame; seen
       timeoutMs: r.timeoutMs,
       sequence: write ? sequence : 0,
       ageMs: write ? r.ageMs : 0,
-      ttlMs,
-      ifAbsent: kind === 2 && r.ifAbsent,
+      ttlMs: isAbsolute ? 0 : timeMs,
+      keepTtl,
+      expiresAtMs: isAbsolute ? timeMs : undefined,
+      ifAbsent,
       ifVersion,
     });
   });
@@ -167,7 +171,7 @@ const readAll = (frame: OperationFrame): object[] => {
   reader.reset(frame);
   while (reader.next()) {
     const { row, id, kind, key, value, scan, txn, consistency, maxStalenessMs, timeoutMs } = reader;
-    const { sequence, ageMs, ttlMs, ifAbsent, atomicCount, traceparent } = reader;
+    const { sequence, ageMs, ttlMs, keepTtl, expiresAtMs, ifAbsent, atomicCount, traceparent } = reader;
     const ifVersion = reader.ifVersion ? { term: reader.ifVersionTerm, index: reader.ifVersionIndex } : undefined;
     out.push({
       row,
@@ -183,6 +187,8 @@ const readAll = (frame: OperationFrame): object[] => {
       sequence,
       ageMs,
       ttlMs,
+      keepTtl,
+      expiresAtMs,
       ifAbsent,
       ifVersion,
       atomicCount,
@@ -221,6 +227,7 @@ describe('the frame encoder', () => {
           message: fc.string(),
           leaderAddress: fc.string(),
           retryAfterMs: uint32,
+          writeIndex: fc.option(fc.nat(2), { nil: undefined }),
         }),
         { maxLength: 3 },
       ),
@@ -312,6 +319,9 @@ describe('operation frames', () => {
     expect(wrong({ ...put, ttlRows: [0], ttlsMs: [-5] })).toMatch(/^ttls_ms\[0\] is -5/);
     expect(wrong({ ...put, ttlRows: [0] })).toMatch(/^ttls_ms has 0/);
     expect(wrong({ ...put, ttlRows: [1], ttlsMs: [5] })).toMatch(/^ttl_rows\[0\] is 1/);
+    const keeping = { ...put, kinds: Uint8Array.of(7) };
+    expect(wrong({ ...keeping, ttlRows: [0], ttlsMs: [5] })).toMatch(/^ttl_rows\[0\] is 0: not allowed/);
+    expect(wrong({ ...keeping, ifAbsentRows: [0] })).toMatch(/^if_absent_rows\[0\] is 0: not allowed/);
     expect(wrong({ ...get, ifAbsentRows: [0] })).toMatch(/^if_absent_rows\[0\] is 0: not allowed/);
     expect(wrong({ ...put, ifAbsentRows: [0, 0] })).toMatch(/^if_absent_rows\[1\] is 0: rows must be strictly/);
     expect(wrong({ ...put, ifVersionRows: [0], ifVersionTerms: [1] })).toMatch(/^if_version_indexes has 0/);

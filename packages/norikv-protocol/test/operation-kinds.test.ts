@@ -5,15 +5,18 @@ import {
   OPERATIONS,
   OperationFrameSchema,
   OperationReader,
+  PUT_KIND,
   RULE_OF_KIND,
   validateOperationFrame,
 } from '../src/index.js';
 
 const key = Uint8Array.of(1);
-const known = Object.values(OPERATION_KIND);
+const putKinds = Object.values(PUT_KIND);
+const known = [...Object.values(OPERATION_KIND), ...putKinds];
 
 test('the released kinds keep their bytes', () => {
   expect(OPERATION_KIND).toMatchObject({ get: 1, put: 2, delete: 3, scan: 4, txn: 5, readTxn: 6 });
+  expect(PUT_KIND).toEqual({ keepTtl: 7, expiresAt: 8 });
 });
 
 test.each(Object.entries(OPERATIONS))('%s has a byte of its own, and a consistent rule', (name, rule) => {
@@ -37,7 +40,7 @@ test('each row of a frame with all kinds gets its own elements of the columns', 
     if (isWrite) frame.sequences.push(mark);
     if (hasConsistency) frame.maxStalenessesMs.push(mark);
     return {
-      kind,
+      kind: putKinds.includes(kind) ? OPERATION_KIND.put : kind,
       value: column === 'values' ? [mark] : [],
       scan: column === 'scans' ? [mark] : [],
       txn: column === 'txns' ? [mark] : [],

@@ -10,8 +10,16 @@ const entry = fc.record(
   { key: bytes, value: bytes, version, expiresAtMs: number },
   { requiredKeys: ['key', 'value', 'version'] },
 );
+const cursor = fc.stringMatching(/^[\w-]{1,200}$/, { size: 'max' });
 const pages = fc.record(
-  { entries: fc.array(entry, { maxLength: 4 }), nextToken: bytes, count: number.filter((count) => count > 0) },
+  {
+    entries: fc.array(entry, { maxLength: 4 }),
+    nextToken: bytes,
+    count: number.filter((count) => count > 0),
+    cursor,
+    previous: cursor,
+    backward: fc.constant(true),
+  },
   { requiredKeys: ['entries', 'nextToken'] },
 );
 

@@ -24,6 +24,7 @@ import published from '../vectors.json' with { type: 'json' };
 const few = <T>(item: fc.Arbitrary<T>) => fc.array(item, { maxLength: 3 });
 const optional = <T>(item: fc.Arbitrary<T>) => fc.option(item, { nil: undefined, freq: 2 });
 const bytes = fc.oneof(fc.uint8Array({ maxLength: 3 }), fc.uint8Array({ minLength: 120, maxLength: 130 }));
+const someBytes = bytes.filter(({ length }) => length > 0);
 const number = fc.oneof(fc.nat(2), fc.maxSafeNat());
 const int64 = fc.oneof(fc.constantFrom(0n, -1n, 64n, -(2n ** 63n), 2n ** 63n - 1n), fc.bigInt(-(2n ** 62n), 2n ** 62n));
 const version = fc.record({ term: number, index: number });
@@ -37,6 +38,17 @@ const txns: fc.Arbitrary<TxnFields> = fc.record({
   ),
   reads: few(bytes),
   lock: optional(fc.record({ waiter: bytes, ticket: number, waitMs: fc.nat(), leave: fc.boolean() })),
+  getMany: optional(fc.constantFrom('keep', 'last')),
+  deleteRange: optional(
+    fc.record({
+      prefix: bytes,
+      start: optional(bytes),
+      startExclusive: fc.boolean(),
+      end: optional(bytes),
+      endInclusive: fc.boolean(),
+      step: optional(someBytes),
+    }),
+  ),
   writes: few(
     fc.oneof(
       fc.record({ kind: fc.constant('put'), key: bytes, value: bytes, ttlMs: number }),
@@ -59,6 +71,8 @@ const results: fc.Arbitrary<TxnResultFields> = fc.oneof(
     ok: fc.constant(true),
     reads: few(optional(fc.record({ value: bytes, version, expiresAtMs: number }))),
     writes: few(fc.record({ version, deleted: fc.boolean(), value: int64, expiresAtMs: number })),
+    deleted: optional(fc.integer({ min: 1, max: 10_000 })),
+    nextStep: optional(someBytes),
   }),
   fc.record(
     {
@@ -102,7 +116,9 @@ const wideResult = <T extends { version: VersionFields; expiresAtMs: number }>(f
   expiresAtMs: BigInt(from.expiresAtMs),
 });
 
-const txnMessage = ({ checks, reads, writes, lock }: TxnFields): object => ({
+const txnMessage = ({ checks, reads, writes, lock, getMany, deleteRange }: TxnFields): object => ({
+  getMany: getMany && { keep: 1, last: 2 }[getMany],
+  deleteRange,
   lock: lock && { ...lock, ticket: BigInt(lock.ticket) },
   checks: checks.map((check) => ({
     kind: { version: 1, absent: 2, present: 3 }[check.kind],
@@ -120,7 +136,7 @@ const txnMessage = ({ checks, reads, writes, lock }: TxnFields): object => ({
 const resultMessage = (result: TxnResultFields): object => {
   if (result.ok) {
     const reads = result.reads.map((read) => (read === undefined ? {} : { found: true, ...wideResult(read) }));
-    return { reads, writes: result.writes.map(wideResult) };
+    return { reads, writes: result.writes.map(wideResult), deleted: result.deleted, nextStep: result.nextStep };
   }
   const reason = { check: 1, bounds: 2, absent: 3 }[result.reason];
   return {
@@ -205,6 +221,7 @@ test.each([
   [{ checks: [{ kind: 1 }] }, /^checks\[0\].version is missing/],
   [{ checks: [{ kind: 2, version: {} }] }, /^checks\[0\].version is not allowed/],
   [{ checks: [{ kind: 1, version: { index: 2n ** 53n } }] }, /version.index is not below 2\^53/],
+  [{ getMany: 3 }, /^get_many is 3: allowed are 1 \(keep\), 2 \(last\)/],
   [{ writes: [{ kind: 7 }] }, /^writes\[0\].kind is 7/],
   [{ writes: [{ kind: 6 }] }, /expires_at_ms is required/],
   [{ writes: [{ kind: 1, expiresAtMs: 1n }] }, /expires_at_ms .* not allowed for any other/],
@@ -217,6 +234,13 @@ test.each([
   [{ reads: new Array(LIMITS.txnOperationsMax).fill(key), writes: [{ kind: 2 }] }, /over 1000 checks/],
 ])('an invalid transaction is rejected, and the error names the field (%#)', (init, expected) => {
   expect(() => decodeTxnRequest(encoded(TxnRequestSchema, init))).toThrow(expected);
+});
+
+test('the view and the next step of a result outlive a Buffer that it was decoded from', () => {
+  const message = Buffer.from(encoded(TxnResponseSchema, { view: key, nextStep: key }));
+  const result = decodeTxnResponse(message);
+  message.fill(0);
+  expect(result).toMatchObject({ view: key, nextStep: key });
 });
 
 test('a rejection with an unknown reason is not mistaken for a result', () => {

@@ -1,14 +1,12 @@
 // The fast codecs agree with protobuf-es on the fields of views.
-import { create, fromBinary, toBinary } from '@bufbuild/protobuf';
+import { create, toBinary } from '@bufbuild/protobuf';
 import { expect, test } from 'vitest';
 import {
   decodeTxnRequest,
   decodeTxnResponse,
-  encodeScanRequest,
   encodeScanResponse,
   encodeTxnRequest,
   encodeTxnResponse,
-  ScanRequestSchema,
   ScanResponseDecoder,
   ScanResponseSchema,
   TxnFailure_Reason,
@@ -73,9 +71,4 @@ test('page with a view', () => {
   const page = { entries: [], nextToken: Uint8Array.of(1), covered: RANGES[1], view };
   expect(encodeScanResponse(page)).toEqual(reference(ScanResponseSchema, page));
   expect(new ScanResponseDecoder().decode(encodeScanResponse(page))).toEqual(page);
-});
-
-test.each([{ view }, { openSnapshot: true }])('scan request %#', (fields) => {
-  const request = create(ScanRequestSchema, fields);
-  expect(fromBinary(ScanRequestSchema, encodeScanRequest(request, none, 0))).toEqual(request);
 });

@@ -5,7 +5,6 @@ import { runInNewContext } from 'node:vm';
 import { Consistency, decodeTxnRequest, type TxnFields } from 'norikv-protocol';
 import { describe, expect, test, vi } from 'vitest';
 import { BaseClient } from '../../src/common/base-client.js';
-import { toConsistency } from '../../src/common/checks.js';
 import { unpooledRows } from '../../src/common/rows.js';
 import type { ScanRange } from '../../src/common/scan-pages.js';
 import { Transactions } from '../../src/common/transactions.js';
@@ -18,7 +17,7 @@ const covered = { start: utf8('a'), end: utf8('z') };
 const error = (code: NoriErrorCode) => new NoriError(code, `scripted ${code}`);
 const manyKeys = Array.from({ length: 1001 }, (_, at) => `k${at}`);
 
-type PageRequest = ScanRange & { token: Uint8Array; timeoutMs: number | undefined };
+type PageRequest = ScanRange & { token: Uint8Array; limit: number; timeoutMs: number | undefined };
 
 /** Every key has the value 1, and every range has the pages `abc` and `def`. */
 const pageOf = ({ token, openSnapshot, countOnly }: PageRequest) => ({
@@ -28,11 +27,11 @@ const pageOf = ({ token, openSnapshot, countOnly }: PageRequest) => ({
   covered,
   ...(openSnapshot && { view }),
 });
-const served = ({ reads, openView }: TxnFields) => ({
+const served = ({ reads, openView, getMany }: TxnFields) => ({
   ok: true,
   reads: reads.map(() => found),
   writes: [],
-  view: openView && view,
+  view: openView || getMany === 'keep' ? view : undefined,
 });
 
 const start = () => {
@@ -53,10 +52,8 @@ const start = () => {
       ),
       get,
       updateHost: () => ({ get, put: async () => found }),
-      deleter: () => async () => ({ deleted: true }),
-      deleteBatchSize: 1,
       scanSource: (range, timeoutMs) => ({
-        page: (token) => page({ ...range, token, timeoutMs }),
+        page: (token, limit) => page({ ...range, token, limit, timeoutMs }),
         stop: () => {},
         stopWith: () => () => {},
       }),
@@ -81,10 +78,6 @@ const keysOf = async (scan: AsyncIterable<{ key: Uint8Array }>, into: string[] =
 };
 
 describe('the consistency level', () => {
-  test('is never 0, which a node of 0.7.0 takes for a lease', () => {
-    expect([toConsistency(undefined), toConsistency('lease')]).toEqual([Consistency.LINEARIZABLE, Consistency.LEASE]);
-  });
-
   test.each([undefined, 'linearizable', 'lease'] as const)('%s is in every request of a call', async (consistency) => {
     const { db, get, txns, pages } = start();
     const options = { consistency };
@@ -100,7 +93,9 @@ describe('the consistency level', () => {
       new Array(6).fill(consistency === 'lease' ? 'lease' : undefined),
     );
     await db.count(options);
-    expect(pages().map((sent) => sent.consistency)).toEqual(new Array(4).fill(toConsistency(consistency)));
+    expect(pages().map((sent) => sent.consistency)).toEqual(
+      new Array(4).fill(Consistency[consistency === 'lease' ? 'LEASE' : 'LINEARIZABLE']),
+    );
     expect(get.mock.calls).toMatchObject([[utf8('a'), options]]);
   });
 
@@ -138,12 +133,11 @@ describe('a scan', () => {
     expect(pages()[1]).toMatchObject({ limitIsTotal: false });
   });
 
-  test('reads current data if it is stale, has opted out, or serves page or deletePrefix', async () => {
+  test('reads current data if it is stale, has opted out, or serves page', async () => {
     const { db, txns, pages } = start();
     await keysOf(db.scan({ snapshot: false }));
     await db.count({ consistency: 'stale' });
     await db.page();
-    await db.deletePrefix('p');
     expect([pages().filter((sent) => sent.openSnapshot || sent.view), txns()]).toEqual([[], []]);
     await db.page({ snapshot: true });
     expect(pages().at(-1)).toMatchObject({ view });
@@ -270,6 +264,29 @@ describe('a count', () => {
   });
 });
 
+describe('a page', () => {
+  test('repeats its cursor and limit for each response, and takes its cursors and order from the last', async () => {
+    const { db, page, pages } = start();
+    const cursors = [
+      { cursor: 'early', previous: 'early' },
+      { cursor: 'later', backward: true },
+    ];
+    page.mockImplementation(async (request) => ({ ...pageOf(request), ...cursors.shift() }));
+    const { entries, ...rest } = await db.page({ cursor: 'saved', limit: 6, as: 'text' });
+    expect([entries.map(({ key }) => key).join(''), rest]).toEqual(['fedcba', { cursor: 'later' }]);
+    expect(pages()).toMatchObject(new Array(2).fill({ cursor: utf8('saved'), limit: 6 }));
+  });
+
+  test('takes a cursor that is missing from a query string, but not another type or an oversized one', async () => {
+    const { db, pages } = start();
+    for (const cursor of [0, {}, ['saved'], 'x'.repeat(4097)])
+      await expect(db.page({ cursor } as never)).rejects.toThrow(/The cursor is not/);
+    expect(pages()).toEqual([]);
+    for (const cursor of [undefined, null, '']) await db.page({ cursor });
+    expect(pages()).toMatchObject(new Array(6).fill({ cursor: utf8(''), limit: 100 }));
+  });
+});
+
 describe('getMany', () => {
   test('is one transaction, or separate gets if it is stale or has opted out', async () => {
     const { db, get, txns } = start();
@@ -277,37 +294,43 @@ describe('getMany', () => {
     expect(await db.getMany(['a', 'b', 'a'], { as: 'json' })).toEqual([entry, entry, entry]);
     await db.getMany(['a', 'b'], { snapshot: false });
     await db.getMany(['a', 'b'], { consistency: 'stale' });
-    expect(txns()).toMatchObject([{ reads: [...'aba'].map(utf8) }]);
+    expect(txns()).toMatchObject([{ reads: [...'aba'].map(utf8), getMany: 'last' }]);
     expect(get).toHaveBeenCalledTimes(4);
   });
 
-  test('takes a snapshot for values that exceed one response', async () => {
+  test('asks for no more keys than the last response has held, in the snapshot that the node has opened', async () => {
     const { db, txn, txns } = start();
-    txn.mockImplementation(async (fields) =>
-      fields.reads.length > 1 ? Promise.reject(error('INVALID_ARGUMENT')) : served(fields),
-    );
-    expect(await db.getMany(['a', 'b'])).toHaveLength(2);
-    expect(txns().slice(1)).toMatchObject([
-      { openView: 'snapshot' },
-      { view },
-      { view },
-      { view },
-      { closeView: true },
+    txn.mockImplementation(async (fields) => ({
+      ...served(fields),
+      reads: fields.reads.slice(0, 2).map(() => found),
+      view,
+    }));
+    expect(await db.getMany([...'abcde'])).toHaveLength(5);
+    expect(txns().map((sent) => [sent.reads, sent.getMany, sent.view])).toEqual([
+      [[...'abcde'].map(utf8), 'last', undefined],
+      [[...'cd'].map(utf8), 'keep', view],
+      [[utf8('e')], 'last', view],
     ]);
   });
 
-  test('takes a snapshot for over 1,000 keys, and starts again within its deadline', async () => {
+  test.each([0, 3])('fails if a response has %i results for two keys', async (count) => {
+    const { db, txn } = start();
+    txn.mockImplementation(async (fields) => ({ ...served(fields), reads: new Array(count).fill(found) }));
+    await expect(db.getMany(['a', 'b'])).rejects.toMatchObject({ code: 'INTERNAL' });
+  });
+
+  test('of over 1,000 keys closes a lost snapshot, and starts again within its deadline', async () => {
     const { db, runtime, txn, closes, lose } = start();
     lose('COMPACTED', 'UNAVAILABLE');
     expect(await db.getMany(manyKeys)).toHaveLength(1001);
-    const timeouts = txn.mock.calls.flatMap(([{ reads }, timeoutMs]) => (reads.length > 0 ? [timeoutMs] : []));
-    expect([timeouts, closes()]).toEqual([[2_500, 2_500, 10_000, 10_000], 3]);
+    const timeouts = txn.mock.calls.flatMap(([{ reads }, timeoutMs]) => (reads.length === 1 ? [timeoutMs] : []));
+    expect([timeouts, closes()]).toEqual([[2_500, 2_500, 10_000], 2]);
     txn.mockImplementation(async (fields) => {
-      if (fields.reads.length === 0) return served(fields);
+      if (fields.reads.length !== 1) return served(fields);
       runtime.pausedMs += 6_000;
       throw error('COMPACTED');
     });
     await expect(db.getMany(manyKeys)).rejects.toMatchObject({ code: 'COMPACTED' });
-    expect(closes()).toBe(5);
+    expect(closes()).toBe(4);
   });
 });

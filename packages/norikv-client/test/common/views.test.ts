@@ -26,6 +26,7 @@ const start = () => {
   const txn = vi.fn(async (fields: TxnFields, _key: Uint8Array): Promise<object> => served(fields));
   const page = vi.fn(async (token: Uint8Array) => ({
     entries: [...'abc'].map((key) => ({ ...found, key: utf8(key) })),
+    count: 3,
     nextToken: utf8(token.length > 0 ? '' : 'next'),
     covered,
     view,

@@ -1,7 +1,7 @@
 // Merging of views and hints, which arrive in any order from nodes that lag by different amounts.
 import { create } from '@bufbuild/protobuf';
 import fc from 'fast-check';
-import { ClusterViewSchema, KEY_HASH_NAME, NodeState } from 'norikv-protocol';
+import { ClusterViewSchema, KEY_HASH_NAME, NodeState, PROTOCOL_REVISION } from 'norikv-protocol';
 import { describe, expect, test } from 'vitest';
 import { ClusterMap } from '../../src/routing/cluster-map.js';
 
@@ -24,6 +24,7 @@ const view = ({ epoch = 1, leaders, dead = [], replicas = [], addresses = ADDRES
     shardCount: leaders.length,
     replicationFactor: 3,
     keyHash: KEY_HASH_NAME,
+    protocolRevision: PROTOCOL_REVISION,
     nodes: addresses.map((_, i) => ({
       nodeId: `n${i}`,
       state: dead.includes(i + 1) ? NodeState.DEAD : NodeState.ALIVE,

@@ -31,7 +31,7 @@ test('the workers of the leading node share the scans', async () => {
   expect(await scanned()).toEqual(['b', 'b~1']);
 });
 
-test('a transaction goes to the leader of its highest shard, wherever it names that key', async () => {
+test('a transaction or batch goes to the leader of its highest shard, wherever it names that key', async () => {
   const hasher = await loadKeyHasher();
   const shardOf = (key: string) => hasher.shardOf(Buffer.from(key), 16);
   const [low, high] = ['user:42', 'a'].sort((a, b) => shardOf(a) - shardOf(b)) as [string, string];
@@ -45,5 +45,6 @@ test('a transaction goes to the leader of its highest shard, wherever it names t
     // These nodes refuse a transaction with writes.
     await client.txn(txn).catch(() => {});
   }
-  expect(nodes.map(({ rows }) => rows.length)).toEqual([0, 3]);
+  await client.batch([low, high, low].map((key) => ({ type: 'delete', key })));
+  expect(nodes.map(({ rows }) => rows.length)).toEqual([0, 3 + 3]);
 });

@@ -26,12 +26,15 @@ import {
   type OperationFrame,
   OperationFrameSchema,
   OperationReader,
+  PROTOCOL_REVISION,
   ResultFrameBuilder,
   ResultFrameSchema,
   ScanRequestSchema,
   ScanResponseSchema,
   HealthCheckResponse_ServingStatus as ServingStatus,
   StatusResponseSchema,
+  type TxnFields,
+  type TxnResultFields,
   validateOperationFrame,
   WatchClusterRequestSchema,
   WatchClusterResponseSchema,
@@ -50,6 +53,8 @@ export interface ReceivedRow {
   readonly sequence: number;
   readonly ageMs: number;
   readonly ttlMs: number;
+  readonly keepTtl: boolean;
+  readonly expiresAtMs: number | undefined;
   readonly ifAbsent: boolean;
   readonly ifVersion: { readonly term: number; readonly index: number } | undefined;
   readonly atomicCount: number;
@@ -79,7 +84,9 @@ export interface ViewInit {
   readonly shardCount: number;
   readonly replicationFactor: number;
   readonly keyHash: string;
-  readonly nodes: { nodeId: string; state: number; version?: string }[];
+  /** Default: that of this release. */
+  readonly protocolRevision?: number;
+  readonly nodes: { nodeId: string; state: number }[];
   readonly stores?: { nodeId: string; store: number; address: string }[];
   readonly shardLeaders?: number[];
   readonly shardTerms?: bigint[];
@@ -129,6 +136,8 @@ export class FakeNode {
   onRow: ((row: ReceivedRow) => ErrorDetail | 'silence' | undefined) | undefined;
   /** Called before each scan is served. It can fail the scan or suppress the response. */
   onScan: ((count: number) => keyof typeof ErrorCode | 'silence' | undefined) | undefined;
+  /** Gives the result of a transaction that writes. */
+  onTxn: ((txn: TxnFields) => TxnResultFields) | undefined;
   /** The node ID that `Admin.Status` reports. */
   nodeId = 'n1';
   /** The certificate and key for TLS. A change applies when the node listens again. */
@@ -145,7 +154,7 @@ export class FakeNode {
     shardCount: 16,
     replicationFactor: 1,
     keyHash: KEY_HASH_NAME,
-    nodes: [{ nodeId: 'n1', state: 1, version: '0.7.0' }],
+    nodes: [{ nodeId: 'n1', state: 1 }],
   };
 
   static async start(
@@ -257,7 +266,7 @@ export class FakeNode {
   #sendView(stream: ServerHttp2Stream): void {
     const stores = this.view.stores ?? [{ nodeId: 'n1', store: 0, address: this.address }];
     const shardLeaders = this.view.shardLeaders ?? new Array(this.view.shardCount).fill(1);
-    const view = create(ClusterViewSchema, { ...this.view, stores, shardLeaders });
+    const view = create(ClusterViewSchema, { protocolRevision: PROTOCOL_REVISION, ...this.view, stores, shardLeaders });
     stream.write(frameMessage(toBinary(WatchClusterResponseSchema, create(WatchClusterResponseSchema, { view }))));
   }
 
@@ -336,10 +345,10 @@ export class FakeNode {
       reader.reset(frame);
       while (reader.next()) {
         const { id, kind, key, value, scan, txn, consistency, timeoutMs } = reader;
-        const { sequence, ageMs, ttlMs, ifAbsent, atomicCount, traceparent } = reader;
+        const { sequence, ageMs, ttlMs, keepTtl, expiresAtMs, ifAbsent, atomicCount, traceparent } = reader;
         const ifVersion = reader.ifVersion ? { term: reader.ifVersionTerm, index: reader.ifVersionIndex } : undefined;
         const origin = { client: hex(frame.clientId), floor: frame.floor, isProxy };
-        const what = { id, kind, key, value, scan, txn, consistency, timeoutMs };
+        const what = { id, kind, key, value, scan, txn, consistency, timeoutMs, keepTtl, expiresAtMs };
         rows.push({ ...what, sequence, ageMs, ttlMs, ifAbsent, ifVersion, atomicCount, traceparent, ...origin });
       }
       this.rows.push(...rows);
@@ -411,6 +420,10 @@ export class FakeNode {
     }
     if (row.kind === OPERATION_KIND.scan) return (builder, id) => builder.value(id, this.#scan(row.scan), 0, 0);
     if (row.kind === OPERATION_KIND.readTxn) return (builder, id) => builder.value(id, this.#read(row.txn), 0, 0);
+    if (row.kind === OPERATION_KIND.txn && this.onTxn !== undefined) {
+      const result = encodeTxnResponse(this.onTxn(decodeTxnRequest(row.txn)));
+      return (builder, id) => builder.value(id, result, 0, 0);
+    }
     const index = ++this.#index;
     if (row.kind === 2) this.#data.set(key, { value: row.value.slice(), term: 1, index });
     else this.#data.delete(key);
@@ -455,6 +468,7 @@ export class FakeNode {
     const nextToken = to < all.length ? new Uint8Array(Buffer.from(String(to))) : new Uint8Array(0);
     // The later pages have current data all the same.
     const view = new Uint8Array(Number(request.openSnapshot && to < all.length && !request.limitIsTotal));
-    return toBinary(ScanResponseSchema, create(ScanResponseSchema, { entries, nextToken, view }));
+    const found = request.countOnly ? { count: BigInt(entries.length) } : { entries };
+    return toBinary(ScanResponseSchema, create(ScanResponseSchema, { ...found, nextToken, view }));
   }
 }

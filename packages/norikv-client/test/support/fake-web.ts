@@ -10,12 +10,12 @@ import {
   type ErrorCode,
   type ErrorCodeName,
   ErrorDetailSchema,
-  frameMessage,
   GetRequestSchema,
   GetResponseSchema,
   OPERATION_KIND,
   OperationFrameSchema,
   OperationReader,
+  PROTOCOL_REVISION,
   PutRequestSchema,
   PutResponseSchema,
   REVISION_HEADER,
@@ -23,7 +23,6 @@ import {
   ScanRequestSchema,
   ScanResponseSchema,
   validateOperationFrame,
-  WatchClusterResponseSchema,
   type WriteIdentity,
 } from 'norikv-protocol';
 
@@ -62,21 +61,11 @@ export const silence = ({ signal }: WebRequest): Promise<Response> =>
 
 export const CLUSTER_ID = '0123456789ab0000fedcba9876543210';
 
-/** The first view of a `WatchCluster` stream that stays open, in chunks of three bytes. */
-const firstView = (version: string | undefined): Response => {
-  const view = { epoch: 1n, protocolRevision: 3, nodes: [{ nodeId: 'n1', state: 1, version }] };
-  const bytes = frameMessage(toBinary(WatchClusterResponseSchema, create(WatchClusterResponseSchema, { view })));
-  const start = (stream: ReadableStreamDefaultController<Uint8Array>) => {
-    for (let at = 0; at < bytes.length; at += 3) stream.enqueue(bytes.subarray(at, at + 3));
-  };
-  return new Response(new ReadableStream({ start }), { headers: { 'content-type': 'application/connect+proto' } });
-};
-
 export class FakeWeb {
   /** By URL; `CLUSTER_ID` for any other. All clusters share the data. */
   readonly clusterIds = new Map<string, string>();
-  /** Set: the nodes run this release, of protocol revision 3. */
-  release: string | undefined;
+  /** By URL; that of this release for any other. 0: the responses name none. */
+  readonly revisions = new Map<string, number>();
   readonly requests: WebRequest[] = [];
   readonly #data = new Map<string, { value: Uint8Array; index: number }>();
   readonly #outcomes = new Map<string, () => Response>();
@@ -112,7 +101,6 @@ export class FakeWeb {
       const clusterId = this.clusterIds.get(url!) ?? CLUSTER_ID;
       const named = headers[CLUSTER_ID_HEADER];
       const serve = () => {
-        if (method === 'WatchCluster') return firstView(this.release);
         if (method === 'Check') return new Response(new Uint8Array([8, 1]), { headers: PROTO });
         if (![undefined, CLUSTER_ID_ANY, clusterId].includes(named)) return refusal('UNAVAILABLE');
         if (method === 'Batch') return this.#batch(body);
@@ -121,7 +109,8 @@ export class FakeWeb {
       const response = (await this.on?.(request, serve)) ?? (await serve());
       const isFromNode = /^application/.test(response.headers.get('content-type') ?? '') && response.status !== 401;
       if (named !== undefined && isFromNode) response.headers.set(CLUSTER_ID_HEADER, clusterId);
-      if (named !== undefined && isFromNode && this.release === undefined) response.headers.set(REVISION_HEADER, '4');
+      const revision = this.revisions.get(url!) ?? PROTOCOL_REVISION;
+      if (named !== undefined && isFromNode && revision > 0) response.headers.set(REVISION_HEADER, `${revision}`);
       return response;
     } finally {
       this.running--;
@@ -196,16 +185,17 @@ export class FakeWeb {
       const init = found && { found: true, value: found.value, version: version(found.index) };
       return answer(GetResponseSchema, create(GetResponseSchema, init));
     }
-    const { prefix, token, limit, openSnapshot } = fromBinary(ScanRequestSchema, body);
+    const { prefix, token, limit, openSnapshot, countOnly } = fromBinary(ScanRequestSchema, body);
     const keys = [...this.#data.keys()].filter((key) => key.startsWith(text(prefix)) && key > text(token)).sort();
-    const page = keys.slice(0, limit);
+    const page = keys.slice(0, limit || undefined);
     const entries = page.map((key) => {
       const { value, index } = this.#data.get(key)!;
       return { key: Buffer.from(key, 'latin1'), value, version: version(index) };
     });
-    const nextToken = Buffer.from(keys.length > limit ? page.at(-1)! : '', 'latin1');
+    const nextToken = Buffer.from(keys.length > page.length ? page.at(-1)! : '', 'latin1');
     // The later pages have current data all the same.
-    const view = new Uint8Array(Number(openSnapshot && keys.length > limit));
-    return answer(ScanResponseSchema, create(ScanResponseSchema, { entries, nextToken, view }));
+    const view = new Uint8Array(Number(openSnapshot && keys.length > page.length));
+    const found = countOnly ? { count: BigInt(page.length) } : { entries };
+    return answer(ScanResponseSchema, create(ScanResponseSchema, { ...found, nextToken, view }));
   }
 }

@@ -127,12 +127,14 @@ test('fewer writes are in flight than a Raft group keeps outcomes for', async ()
   await Promise.all([codesOf(puts), db.close()]);
 });
 
-test('deletePrefix sends no single deletes', async () => {
-  const { web, db } = await start();
-  await Promise.all(keysOf(600).map((key) => db.put(key, '')));
-  web.requests.length = 0;
-  expect(await db.deletePrefix('k')).toBe(600);
-  expect(web.methods).toEqual(['Scan', 'Batch', 'Batch', 'Batch']);
+test('a frame has the puts that keep the TTL or give an expiry, with their values', () => {
+  const { putRow } = unpooledRows;
+  const rows = [putRow('a', '1', { keepTtl: true }), putRow('b', '2', { expiresAtMs: 2 ** 41 })];
+  const writer = { clientId: new Uint8Array(16).fill(1), sequence: 7, floor: 5, ageMs: 0 };
+  const frame = fromBinary(OperationFrameSchema, batchRequest(rows, writer));
+  expect(validateOperationFrame(frame)).toBeUndefined();
+  const values = rows.map(({ value }) => value);
+  expect(frame).toMatchObject({ kinds: Uint8Array.of(7, 8), values, ttlRows: [1], ttlsMs: [2 ** 41] });
 });
 
 test('a frame has the options of each row', () => {

@@ -9,18 +9,17 @@ import {
   GetResponseSchema,
   PutRequestSchema,
   PutResponseSchema,
-  ScanRequestSchema,
   ScanResponseSchema,
 } from 'norikv-protocol';
 import { expect, test } from 'vitest';
-import { deleteRequest, getRequest, putRequest, responses, scanRequest } from '../../src/web/messages.js';
+import { deleteRequest, getRequest, putRequest, responses } from '../../src/web/messages.js';
 
 const integer = fc.maxSafeNat();
 const bytes = fc.uint8Array({ maxLength: 300 });
 const version = fc.record({ term: integer, index: integer });
 const identity = fc.record({ clientId: bytes, sequence: integer, floor: integer, ageMs: integer });
 const row = fc.record({
-  kind: fc.constant(2),
+  kind: fc.constantFrom(2, 7, 8),
   key: bytes,
   value: bytes,
   ttlMs: integer,
@@ -38,10 +37,11 @@ const asVersion = (each: object | undefined) => (each === undefined ? {} : { ifV
 test('get, put and delete requests decode to their inputs', async () => {
   await fc.assert(
     fc.property(row, identity, fc.nat(), (each, writer, small) => {
-      const { key, value, ttlMs, ifAbsent, ifVersion } = each;
+      const { kind, key, value, ttlMs, ifAbsent, ifVersion } = each;
+      const expiry = kind === 7 ? { keepTtl: true } : big(kind === 8 ? { expiresAtMs: ttlMs } : { ttlMs });
       const fields = { key, ...asVersion(ifVersion), identity: big(writer) };
       expect(fromBinary(PutRequestSchema, putRequest(each, writer))).toEqual(
-        create(PutRequestSchema, { ...fields, value, ttlMs: BigInt(ttlMs), ifAbsent } as never),
+        create(PutRequestSchema, { ...fields, value, ...expiry, ifAbsent } as never),
       );
       expect(fromBinary(DeleteRequestSchema, deleteRequest(each, writer))).toEqual(
         create(DeleteRequestSchema, fields as never),
@@ -53,74 +53,48 @@ test('get, put and delete requests decode to their inputs', async () => {
   );
 });
 
-test('scan requests decode to their inputs, with empty or absent bounds', async () => {
-  const range = fc.record(
-    {
-      prefix: bytes,
-      start: bytes,
-      startExclusive: fc.boolean(),
-      end: bytes,
-      endInclusive: fc.boolean(),
-      reverse: fc.boolean(),
-      withExpiry: fc.boolean(),
-      keysOnly: fc.boolean(),
-      countOnly: fc.boolean(),
-      forDelete: fc.boolean(),
-      consistency: fc.constantFrom(0, 2, 3),
-      maxStalenessMs: fc.nat(),
-    },
-    {
-      requiredKeys: [
-        'prefix',
-        'startExclusive',
-        'endInclusive',
-        'reverse',
-        'withExpiry',
-        'keysOnly',
-        'countOnly',
-        'forDelete',
-        'consistency',
-        'maxStalenessMs',
-      ],
-    },
-  );
-  await fc.assert(
-    fc.property(range, bytes, fc.nat(), (each, token, limit) => {
-      expect(fromBinary(ScanRequestSchema, scanRequest(each, token, limit))).toEqual(
-        create(ScanRequestSchema, { ...each, token, limit }),
-      );
-    }),
-  );
-});
-
 test('responses decode to their inputs', async () => {
   await fc.assert(
-    fc.property(bytes, version, fc.boolean(), (value, each, isThere) => {
-      const of = { version: big(each) } as never;
-      const got = toBinary(GetResponseSchema, create(GetResponseSchema, { found: true, value, ...(of as object) }));
-      expect(responses.get(got)).toEqual({ value, version: each });
-      expect(responses.put(toBinary(PutResponseSchema, create(PutResponseSchema, of)))).toEqual({ version: each });
-      const deleted = create(DeleteResponseSchema, { deleted: isThere, ...(of as object) });
-      expect(responses.delete(toBinary(DeleteResponseSchema, deleted))).toEqual({ deleted: isThere, version: each });
-      const page = create(ScanResponseSchema, {
-        entries: [{ key: value, value, ...(of as object) }, {}],
-        nextToken: value,
-      });
-      expect(responses.scan(toBinary(ScanResponseSchema, page))).toEqual({
-        entries: [
-          { key: value, value, version: each },
-          { key: new Uint8Array(), value: new Uint8Array(), version: { term: 0, index: 0 } },
-        ],
-        nextToken: value,
-      });
-      const detail = { code: 9, message: 'é', leaderId: 'n1', retryAfterMs: 7, current: big(each) } as never;
-      expect(responses.error(toBinary(ErrorDetailSchema, create(ErrorDetailSchema, detail)))).toEqual({
-        code: 9,
-        message: 'é',
-        retryAfterMs: 7,
-        current: each,
-      });
-    }),
+    fc.property(
+      bytes,
+      version,
+      fc.boolean(),
+      fc.constantFrom(undefined, 0, 999),
+      (value, each, isThere, writeIndex) => {
+        const of = { version: big(each) } as never;
+        const got = toBinary(GetResponseSchema, create(GetResponseSchema, { found: true, value, ...(of as object) }));
+        expect(responses.get(got)).toEqual({ value, version: each });
+        expect(responses.put(toBinary(PutResponseSchema, create(PutResponseSchema, of)))).toEqual({ version: each });
+        const deleted = create(DeleteResponseSchema, { deleted: isThere, ...(of as object) });
+        expect(responses.delete(toBinary(DeleteResponseSchema, deleted))).toEqual({ deleted: isThere, version: each });
+        const page = create(ScanResponseSchema, {
+          entries: [{ key: value, value, ...(of as object) }, {}],
+          nextToken: value,
+        });
+        expect(responses.scan(toBinary(ScanResponseSchema, page))).toEqual({
+          entries: [
+            { key: value, value, version: each },
+            { key: new Uint8Array(), value: new Uint8Array(), version: { term: 0, index: 0 } },
+          ],
+          nextToken: value,
+        });
+        const detail = {
+          code: 9,
+          message: 'é',
+          leaderId: 'n1',
+          retryAfterMs: 7,
+          current: big(each),
+          writeIndex,
+        } as never;
+        expect(responses.error(toBinary(ErrorDetailSchema, create(ErrorDetailSchema, detail)))).toEqual({
+          code: 9,
+          message: 'é',
+          retryAfterMs: 7,
+          current: each,
+          writeIndex,
+        });
+      },
+    ),
   );
   expect(responses.get(new Uint8Array())).toBeUndefined();
 });

@@ -2,6 +2,7 @@
 import { once } from 'node:events';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
+import { PROTOCOL_REVISION } from 'norikv-protocol';
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import { NoriClient, type NoriClientOptions } from '../../src/web.js';
 import { CLUSTER_ID, FakeWeb, noResponse, refusal, silence, type WebRequest } from '../support/fake-web.js';
@@ -297,7 +298,7 @@ describe('with all nodes down', () => {
     const headers = {
       'content-type': 'application/proto',
       'norikv-cluster-id': CLUSTER_ID,
-      'norikv-revision': 4,
+      'norikv-revision': PROTOCOL_REVISION,
       connection: 'close',
     };
     const server = createServer((_, response) => response.writeHead(200, headers).end()).listen(0, '127.0.0.1');

@@ -36,6 +36,7 @@ export interface TestedClient {
    * `load balancing` over healthy nodes, `waiting for room` in a full queue, a type
    * that can hold `huge TTLs`, `limited counts`, the `cancellation` of a running call,
    * `increment results` that a program could misuse, or a stream of `cluster views`.
+   * Without `levels of calls`, the consistency level belongs to the client.
    * A `short pipeline` holds 4 MiB; in Node.js, that is the option `inFlightBytesMax`.
    * The package norikv-client has its own tests of `certificate faults`.
    */
@@ -148,7 +149,7 @@ const ALL: readonly TestedClient[] = [
     name: 'Java',
     toolchain: JAVA,
     driver: ['java', '@clients/java/target/driver.args'],
-    without: ['setJson', 'increment results'],
+    without: ['setJson', 'increment results', 'levels of calls'],
   },
 ];
 

@@ -3,10 +3,9 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { create, fromBinary, toBinary } from '@bufbuild/protobuf';
-import { WatchClusterResponseSchema as ViewSchema } from 'norikv-protocol';
+import { PROTOCOL_REVISION, WatchClusterResponseSchema as ViewSchema } from 'norikv-protocol';
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
 import { IS_LONG } from '../../packages/nori-testkit/src/index.js';
-import type { Caller } from '../../packages/norikv-server/src/core/access/caller.js';
 import { NodeProcess } from '../../packages/norikv-server/test/node-process.js';
 import { lacking } from '../support/prerequisites.js';
 import { root } from '../support/workspace.js';
@@ -49,25 +48,18 @@ import { runSplit, SPLIT_TIMEOUT_MS } from './split.js';
 
 const scratch = mkdtempSync(join(tmpdir(), 'nori-clients-'));
 
-// Lets a scripted node before 0.7.0 respond without the headers that name its cluster and revision.
-vi.mock(import('../../packages/norikv-server/src/adapters/rpc/cluster-check.js'), async (original) => {
-  const { checkCluster } = await original();
-  const ignores = ({ node }: Caller) => node.cluster().nodes[0]!.version === '0.6.0';
-  return { checkCluster: (headers, caller) => (ignores(caller) ? undefined : checkCluster(headers, caller)) };
-});
-
-// Lets a scripted node report the protocol revision of 0.7.0 and earlier.
+// Lets a scripted node report the previous protocol revision.
 vi.mock(import('../../packages/norikv-server/src/adapters/rpc/meta-service.js'), async (original) => {
   const { metaService } = await original();
   const olderService: typeof metaService = (node, drainSignal) => ({
     async *watchCluster(request, context) {
       for await (const response of metaService(node, drainSignal).watchCluster(request, context)) {
         const { view } = fromBinary(ViewSchema, toBinary(ViewSchema, create(ViewSchema, response)));
-        yield { view: { ...view!, protocolRevision: 3 } };
+        yield { view: { ...view!, protocolRevision: PROTOCOL_REVISION - 1 } };
       }
     },
   });
-  const isOlder = (node) => node.cluster().hasRevision3;
+  const isOlder = (node) => node.cluster().isOlder;
   return { metaService: (node, drainSignal) => (isOlder(node) ? olderService : metaService)(node, drainSignal) };
 });
 

@@ -2,7 +2,7 @@
 // TCP proxy, and all nodes of a cluster share one store in memory.
 import { randomBytes } from 'node:crypto';
 import { type FaultLink, FaultProxy } from 'nori-testkit';
-import { type ErrorCodeName, NodeRole } from 'norikv-protocol';
+import { type ErrorCodeName, isWritingTxn, NodeRole } from 'norikv-protocol';
 import { systemClock as clock } from '../../packages/nori-io/src/index.js';
 import { RecordingMeter } from '../../packages/nori-observe/src/index.js';
 import { Readiness } from '../../packages/norikv-server/src/adapters/requests/readiness.js';
@@ -37,7 +37,7 @@ import { ScriptedWatches } from './scripted-watches.js';
 export interface Attempt {
   readonly node: ScriptedNode;
   readonly kind: 'get' | 'write' | 'scan';
-  /** The first key, or the prefix of a scan. */
+  /** The first key, or the prefix of a scan or range delete. */
   readonly key: string;
   readonly traceId: string | undefined;
   readonly identity?: WriteIdentity | undefined;
@@ -64,10 +64,6 @@ const text = (bytes: Uint8Array | undefined): string => Buffer.from(bytes ?? [])
  * retries get its first outcome.
  */
 export class ScriptedCluster {
-  /** Replaces fields of the nodes in the views. */
-  members: readonly object[] = [];
-  /** Like 0.7.0 and earlier. Takes effect through a mock in conformance.sdks.test.ts. */
-  hasRevision3 = false;
   readonly nodes: ScriptedNode[] = [];
   readonly attempts: Attempt[] = [];
   readonly store = new MemoryNode(clock);
@@ -121,7 +117,7 @@ export class ScriptedCluster {
     return {
       ...{ clusterId: Buffer.from(this.id, 'hex'), epoch: 1, revision: this.#term },
       ...{ shardCount, replicationFactor: this.nodes.length },
-      nodes: this.nodes.map(({ nodeId }, at) => ({ ...nodes[0]!, version: '0.7.0', nodeId, ...this.members[at] })),
+      nodes: this.nodes.map(({ nodeId }) => ({ ...nodes[0]!, nodeId })),
       stores: this.nodes.map(({ nodeId, address }, at) => ({
         nodeId,
         store: 0,
@@ -173,6 +169,8 @@ export class ScriptedNode extends MemoryNode {
   readonly link: FaultLink;
   readonly quorum = new QuorumSignal();
   role: NodeRole = NodeRole.UNSPECIFIED;
+  /** Its views have the previous protocol revision. Takes effect through a mock in conformance.sdks.test.ts. */
+  isOlder = false;
   readonly #cluster: ScriptedCluster;
   readonly #proxy: FaultProxy;
   readonly #meter = new RecordingMeter();
@@ -252,9 +250,15 @@ export class ScriptedNode extends MemoryNode {
   }
 
   override async txn(request: TxnRequest): Promise<TxnResult> {
-    const { checks, reads, writes, consistency: level = 'linearizable' } = request.txn;
-    const key = text(checks[0]?.key ?? reads[0] ?? writes[0]?.key);
-    await this.#admit({ kind: writes.length > 0 ? 'write' : 'get', key, level, identity: request.identity, request });
+    const { checks, reads, writes, deleteRange, consistency: level = 'linearizable' } = request.txn;
+    const key = text(checks[0]?.key ?? reads[0] ?? writes[0]?.key ?? deleteRange?.prefix);
+    await this.#admit({
+      kind: isWritingTxn(request.txn) ? 'write' : 'get',
+      key,
+      level,
+      identity: request.identity,
+      request,
+    });
     return this.#cluster.applyTxn(request);
   }
 
@@ -272,8 +276,8 @@ export class ScriptedNode extends MemoryNode {
   }
 
   override cluster(): ClusterSnapshot {
-    // The mocks see this node only through its guard.
-    return { ...this.#cluster.view(), hasRevision3: this.#cluster.hasRevision3 };
+    // The mock sees this node only through its guard.
+    return { ...this.#cluster.view(), isOlder: this.isOlder };
   }
 
   #tracing(origin?: CallOrigin): Tracing {

@@ -47,6 +47,31 @@ const CASES: readonly CoordinationCase[] = [
     },
   },
   {
+    name: 'the cursors of pages pass over the earlier puts and deletes, in both directions',
+    async run({ untagged: db }) {
+      await Promise.all([...'bdf'].map((key) => db.put(key, 'old')));
+      const pageAt = async (cursor?: string) => {
+        // Each transaction ends by restoring the stored state.
+        const undo = [remove('a'), put('b', 'old'), remove('c'), remove('g')];
+        const steps = [
+          put('a'),
+          remove('b'),
+          put('c'),
+          put('g'),
+          { op: 'page', prefix: '', limit: 2, cursor },
+          ...undo,
+        ];
+        return (await transact(db, steps)).results[4];
+      };
+      const first = await pageAt();
+      const second = await pageAt(first.cursor);
+      const third = await pageAt(second.cursor);
+      expect([first, second, third].map(pairs)).toEqual(['a=new c=new', 'd=old f=old', 'g=new']);
+      expect([first.previous, third.cursor]).toEqual([undefined, undefined]);
+      expect(await pageAt(second.previous)).toEqual(first);
+    },
+  },
+  {
     name: 'own writes are merged into each page of a long scan',
     async run({ db }) {
       const keys = range(1100).map((i) => `${1000 + i}`);

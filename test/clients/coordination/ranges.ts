@@ -1,6 +1,7 @@
 // Keys-only scans, counts and prefix deletes. ranges.release.test.ts has those that span pages.
 import { expect } from 'vitest';
-import { type CoordinationCase, HOUR_MS, inHours } from './case.js';
+import { range } from '../scenarios/scenario.js';
+import { type CoordinationCase, HOUR_MS, inHours, put } from './case.js';
 
 /** With the neighbours of the prefix `b\xff`. */
 const KEYS = ['b', 'b\xfe', 'b\xff', 'b\xff\x00', 'b\xff\xff', 'c'];
@@ -31,14 +32,23 @@ export const RANGES: readonly CoordinationCase[] = [
     async run({ untagged: db, raw }) {
       await Promise.all([...'abcdef'].map((key) => db.put(key, '')));
       const open = [{}, { prefix: '' }, { start: db.prefix }, { after: db.prefix }, { end: db.prefix }];
-      for (const range of [...open, { prefix: db.prefix, start: '' }, { prefix: db.prefix, end: 'c' }]) {
-        await raw.fails({ op: 'deleteRange', ...range }, 'INVALID_ARGUMENT');
+      for (const selection of [...open, { prefix: db.prefix, start: '' }, { prefix: db.prefix, end: 'c' }]) {
+        await raw.fails({ op: 'deleteRange', ...selection }, 'INVALID_ARGUMENT');
       }
       expect(await db.call({ op: 'count', prefix: '', after: 'd' })).toEqual({ count: 2 });
       expect(await db.call({ op: 'deleteRange', prefix: '', end: 'b' })).toEqual({ deleted: 1 });
       expect(await db.call({ op: 'deleteRange', after: 'b', end: 'e' })).toEqual({ deleted: 2 });
       expect(await db.call({ op: 'deleteRange', prefix: '', start: 'f' })).toEqual({ deleted: 1 });
       expect(await db.call({ op: 'scan', prefix: '' })).toMatchObject(entriesOf(['b', 'e']));
+    },
+  },
+  {
+    name: 'a prefix delete of more keys than a transaction holds reports their exact number',
+    async run({ untagged: db }) {
+      const keys = [...range(1100).map((i) => `many:${i}`), 'many', 'many;'];
+      for (const part of [keys.slice(0, 551), keys.slice(551)]) await db.txn({ writes: part.map((key) => put(key)) });
+      expect(await db.call({ op: 'deletePrefix', prefix: 'many:' })).toEqual({ deleted: 1100 });
+      expect(await db.call({ op: 'scan', prefix: '', keysOnly: true })).toEqual(entriesOf(['many', 'many;']));
     },
   },
   {

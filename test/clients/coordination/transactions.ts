@@ -2,7 +2,7 @@
 import { expect } from 'vitest';
 import { eventually, range } from '../scenarios/scenario.js';
 import VERSIONS from '../versions.json' with { type: 'json' };
-import { type CoordinationCase, expectIncreasing, HOUR_MS, increment, inHours, put } from './case.js';
+import { aboutKey, type CoordinationCase, expectIncreasing, HOUR_MS, increment, inHours, put } from './case.js';
 
 const INT64_MAX = 2n ** 63n - 1n;
 const INT64_MIN = -(2n ** 63n);
@@ -144,6 +144,46 @@ export const TRANSACTIONS: readonly CoordinationCase[] = [
       }
       const operations = range(1001).map((i) => ({ op: 'delete', key: `${i}` }));
       await untagged.fails({ op: 'batch', atomic: true, operations }, 'INVALID_ARGUMENT');
+    },
+  },
+  {
+    name: 'an atomic batch over several shards keeps one expiry and sets another, or writes nothing',
+    needs: 'batch',
+    async run({ untagged: db }) {
+      const expiresAtMs = Date.UTC(2090, 0, 1);
+      await db.put('{a}', 'old', HOUR_MS);
+      const operations = [
+        { op: 'put', key: '{a}', value: 'new', keepTtl: true },
+        { op: 'put', key: '{b}', value: 'new', expiresAtMs },
+        { op: 'put', key: '{c}', value: 'new', ttlMs: 2 * HOUR_MS },
+      ];
+      const failing = { op: 'put', key: '{d}', value: '', ifVersion: '1.1' };
+      for (const at of [0, 2, 3]) {
+        const { error } = await db.send({
+          op: 'batch',
+          atomic: true,
+          operations: operations.toSpliced(at, 0, failing),
+        });
+        expect(error).toMatchObject(aboutKey(db, 'VERSION_MISMATCH', '{d}'));
+      }
+      const reads = ['{a}', '{b}', '{c}'];
+      expect((await db.txn({ reads })).reads).toMatchObject([{ value: 'old' }, null, null]);
+      await db.call({ op: 'batch', atomic: true, operations });
+      expect((await db.txn({ reads })).reads).toMatchObject(
+        [inHours(1), expiresAtMs, inHours(2)].map((each) => ({ value: 'new', expiresAtMs: each })),
+      );
+    },
+  },
+  {
+    name: 'the error of a transaction over several shards has the key of its failed write',
+    async run({ untagged: db }) {
+      const keys = [...'abcde'].map((tag) => `{${tag}}`);
+      await db.txn({ writes: keys.map((key) => put(key, 'text')) });
+      for (const key of keys) {
+        const writes = keys.map((each) => (each === key ? increment(each) : put(each, 'text')));
+        const { error } = await db.send({ op: 'txn', checks: [{ key: 'none', absent: true }], writes });
+        expect(error).toMatchObject(aboutKey(db, 'NOT_A_NUMBER', key));
+      }
     },
   },
   {

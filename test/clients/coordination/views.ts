@@ -137,6 +137,20 @@ const CASES: readonly CoordinationCase[] = [
     },
   },
   {
+    name: 'a snapshot and a transaction get over 2 MiB, and over 1,000 keys',
+    async run({ untagged: db }) {
+      await Promise.all([...[...'abc'].map((key) => db.put(key, key.repeat(700_000))), db.put('last', 'small')]);
+      const large = { op: 'getMany', keys: ['b', 'none', 'a', 'c', 'last'] };
+      const many = { op: 'getMany', keys: [...range(1000).map(String), 'last'] };
+      for (const op of ['snapshot', 'transact']) {
+        // The first read of a transaction opens its view, and the last shows that the view is still open.
+        const { results } = await db.call<{ results: { values: string[] }[] }>({ op, steps: [large, many, get('x')] });
+        expect(results[0]!.values.map((each) => each?.at(-1) ?? '-').join(''), op).toBe('b-acl');
+        expect(results[1]!.values, op).toEqual([...range(1000).map(() => null), 'small']);
+      }
+    },
+  },
+  {
     name: 'concurrent transfers by transact lose no update',
     async run({ untagged: db }) {
       await Promise.all(range(8).map((i) => transact(db, add(`${i % 2}`, -1), add('sum', 1))));
@@ -277,6 +291,26 @@ const CASES: readonly CoordinationCase[] = [
           expect(empty).toEqual({ keys: [], [back]: expect.any(String) });
           expect(await at(empty[back], middle)).toEqual({ keys: ['d'] });
         }
+      }
+    },
+  },
+  {
+    name: 'a page of over 1 MiB is whole and in order, in both directions',
+    async run({ untagged: db }) {
+      await Promise.all([...'abcde'].map((key) => db.put(key, key === 'a' || key === 'e' ? '' : 'v'.repeat(600_000))));
+      for (const [reverse, order] of [
+        [false, 'abcde'],
+        [true, 'edcba'],
+      ] as const) {
+        const at = async (cursor?: string) =>
+          pageOf((await db.call({ op: 'page', prefix: '', limit: 4, reverse, cursor })) as never);
+        const first = await at();
+        const last = await at(first.cursor);
+        expect([first, last]).toEqual([
+          { keys: [...order.slice(0, 4)], cursor: expect.any(String) },
+          { keys: [order[4]], previous: expect.any(String) },
+        ]);
+        expect(await at(last.previous)).toEqual(first);
       }
     },
   },

@@ -3,7 +3,7 @@ import { expect } from 'vitest';
 import { NodeError } from '../../../packages/norikv-server/src/domain/node-error.js';
 import type { ScriptedCluster } from '../scripted-cluster.js';
 import { Session } from '../session.js';
-import { paged } from './ranges.js';
+import { paged, positionOf } from './ranges.js';
 import { eventually, expectCode, range, type Scenario } from './scenario.js';
 
 const VIEW = Buffer.from('view');
@@ -13,17 +13,27 @@ const MANY = range(1001).map(String);
 /** Lets transactions open views, which show current data all the same. */
 const serveViews = ({ store }: ScriptedCluster): void => {
   const serve = store.txn.bind(store);
-  store.txn = async (request) => ({ ...(await serve(request)), ...(request.txn.openView && { view: VIEW }) });
+  store.txn = async (request) => {
+    const { openView, getMany, view } = request.txn;
+    const opens = openView !== undefined || (getMany === 'keep' && view === undefined);
+    return { ...(await serve(request)), ...(opens && { view: VIEW }) };
+  };
 };
 
 /** Fails the next requests for this page with `COMPACTED`. */
 const loseAt = ({ store }: ScriptedCluster, page: number, times = 1): void => {
   const serve = store.scan;
   store.scan = (query) =>
-    query.token[0] === page && times-- > 0 ? Promise.reject(new NodeError('COMPACTED', 'scripted')) : serve(query);
+    positionOf(query)[0] === page && times-- > 0
+      ? Promise.reject(new NodeError('COMPACTED', 'scripted'))
+      : serve(query);
 };
 
 const closes = ({ attempts }: ScriptedCluster): number => attempts.filter((each) => each.request?.txn.closeView).length;
+
+/** The levels of the attempts so far. A snapshot is closed in the background, and without one. */
+const levelsOf = ({ attempts }: ScriptedCluster): Set<unknown> =>
+  new Set(attempts.filter((each) => !each.request?.txn.closeView).map((each) => each.level));
 
 export const INSTANTS: readonly Scenario[] = [
   {
@@ -50,31 +60,53 @@ export const INSTANTS: readonly Scenario[] = [
         for (const consistency of [undefined, 'lease']) {
           cluster.attempts.length = 0;
           await db.call({ ...request, ...(consistency && { consistency }) });
-          const levels = cluster.attempts.filter((each) => !each.request?.txn.closeView).map((each) => each.level);
-          expect(new Set(levels), JSON.stringify(request)).toEqual(new Set([consistency ?? 'linearizable']));
+          expect(levelsOf(cluster), JSON.stringify(request)).toEqual(new Set([consistency ?? 'linearizable']));
         }
       }
     },
   },
   {
-    name: 'a stale level never weakens a transaction, an update or a snapshot',
+    name: 'linearizable, lease and stale name the same levels in every SDK',
     async run(fixture) {
-      const { cluster, db } = await fixture.connected(1);
-      serveViews(cluster);
-      for (const request of [
-        { op: 'update', key: 'a' },
-        { op: 'txn', reads: ['a'] },
-        { op: 'snapshot', steps: [] },
-        { op: 'transact', steps: [{ op: 'get', key: 'a' }] },
-      ]) {
-        // Java has only a level for the whole client, which these calls raise.
-        expectCode(await db.send({ ...request, consistency: 'stale' }), 'INVALID_ARGUMENT', 'OK');
+      const { cluster, db } = await paged(fixture);
+      for (const [consistency, level] of Object.entries({
+        linearizable: 'linearizable',
+        lease: 'lease',
+        stale: 'stale_ok',
+      })) {
+        for (const request of [
+          { op: 'get', key: 'ka' },
+          { op: 'getMany', keys: ['ka', 'kb'] },
+          ...['scan', 'count', 'page'].map((op) => ({ op, prefix: 'k' })),
+        ]) {
+          cluster.attempts.length = 0;
+          await db.call({ ...request, consistency });
+          expect(levelsOf(cluster), `${request.op} with ${consistency}`).toEqual(new Set([level]));
+        }
       }
-      expect(cluster.attempts.filter(({ level = 'linearizable' }) => level !== 'linearizable')).toEqual([]);
     },
   },
   {
-    name: 'the first page opens a snapshot, except for a page, a prefix delete, a stale read and an opt-out',
+    name: 'a transaction, an update and a snapshot refuse a stale level, or are linearizable if it belongs to the client',
+    async run(fixture) {
+      const { cluster, db } = await fixture.connected(1);
+      serveViews(cluster);
+      const isRefused = fixture.offers('levels of calls');
+      for (const request of [
+        { op: 'update', key: 'a' },
+        { op: 'txn', reads: ['a'] },
+        { op: 'txn', writes: [{ type: 'delete', key: 'a' }] },
+        { op: 'snapshot', steps: [] },
+        { op: 'transact', steps: [{ op: 'get', key: 'a' }] },
+      ]) {
+        expectCode(await db.send({ ...request, consistency: 'stale' }), isRefused ? 'INVALID_ARGUMENT' : 'OK');
+      }
+      const levels = cluster.attempts.flatMap(({ key, level }) => (key === 'connected' ? [] : (level ?? [])));
+      expect(new Set(levels)).toEqual(new Set(isRefused ? [] : ['linearizable']));
+    },
+  },
+  {
+    name: 'the first page opens a snapshot, except for a page, a stale read and an opt-out',
     async run(fixture) {
       const { cluster, db, queries } = await paged(fixture);
       for (const [request, limitIsTotal] of [
@@ -95,7 +127,6 @@ export const INSTANTS: readonly Scenario[] = [
         { op: 'count', snapshot: false },
         { op: 'scan', consistency: 'stale' },
         { op: 'page' },
-        { op: 'deletePrefix' },
       ])
         await db.call({ ...request, prefix: 'k' });
       expect(queries.filter(({ view, openSnapshot }) => view !== undefined || openSnapshot)).toEqual([]);
@@ -138,7 +169,7 @@ export const INSTANTS: readonly Scenario[] = [
         // Retries of the page meet the same silence.
         cluster.store.scan = (query) => {
           if (query.openSnapshot) snapshots++;
-          return snapshots === 1 && query.token[0] === 6 ? new Promise(() => {}) : serve(query);
+          return snapshots === 1 && positionOf(query)[0] === 6 ? new Promise(() => {}) : serve(query);
         };
         const response = await db.send({ op: 'count', prefix: 'k', timeoutMs: 2_000 });
         cluster.store.scan = serve;
@@ -147,20 +178,29 @@ export const INSTANTS: readonly Scenario[] = [
     },
   },
   {
-    name: 'getMany is one transaction, and beyond that takes a snapshot, again if it is lost',
+    name: 'getMany is one transaction, and beyond that continues in the snapshot of the node, again if it is lost',
     async run(fixture) {
       const { cluster, db: client } = await fixture.connected(1);
       const db = new Session(client);
       serveViews(cluster);
-      await db.call({ op: 'getMany', keys: MANY.slice(1) });
-      expect(cluster.attempts.map(({ request }) => request?.txn.reads.length)).toEqual([1000]);
       await db.put('1000', 'last');
+      const served = () =>
+        cluster.store.txns
+          .splice(0)
+          .flatMap(({ txn }) => (txn.getMany ? [[txn.reads.length, txn.getMany, Boolean(txn.view)]] : []));
+      await db.call({ op: 'getMany', keys: MANY.slice(1) });
+      expect(served()).toEqual([[1000, 'last', false]]);
       let losses = 1;
-      cluster.script = ({ key, request }) =>
-        key === '1000' && request?.txn.view && losses-- > 0 ? 'COMPACTED' : 'serve';
+      cluster.script = ({ key }) => (key === '1000' && losses-- > 0 ? 'COMPACTED' : 'serve');
       const { values } = await db.call<{ values: unknown[] }>({ op: 'getMany', keys: MANY });
       expect(values).toEqual([...range(1000).map(() => null), 'last']);
-      await eventually(() => expect(closes(cluster)).toBe(2));
+      expect(served()).toEqual([
+        [1000, 'keep', false],
+        [1000, 'keep', false],
+        [1, 'last', true],
+      ]);
+      // The node closes the other snapshot itself.
+      await eventually(() => expect(closes(cluster)).toBe(1));
     },
   },
 ];

@@ -109,20 +109,20 @@ export const ONE_CLUSTER: readonly Scenario[] = [
     },
   },
   {
-    name: 'a cluster with a live node before 0.7.0 is refused, unless a later release has taken over',
+    name: 'a node of the previous protocol revision is refused and gets no operation, while other endpoints serve',
+    // The web client reads the revision from a header. last-release.release.test.ts covers it.
+    needs: 'pipeline',
     async run(fixture) {
-      const putWith = async (hasRevision3: boolean, members: readonly object[]) => {
-        const cluster = Object.assign(await fixture.cluster(2), { hasRevision3, members });
-        const response = await (await fixture.connect([cluster.endpoints[0]!])).send(put('a'));
-        if (response.error) expect(cluster.attempts.filter(({ kind }) => kind === 'write')).toEqual([]);
-        return response;
-      };
-      expect((await putWith(true, [{ version: '0.6.0' }])).error).toMatchObject({
+      const { cluster, db } = await fixture.connected(2);
+      const [leader, follower] = cluster.nodes;
+      leader!.isOlder = true;
+      leader!.link.reset();
+      expect((await (await fixture.connect([leader!.address])).send(put('a'))).error).toMatchObject({
         code: 'CLUSTER_MISMATCH',
-        message: expect.stringContaining('Upgrade the nodes first'),
+        message: expect.stringMatching(/protocol revision 4, and this client needs 5. Upgrade the nodes first/),
       });
-      expectCode(await putWith(true, [{ version: '0.10.0' }, { version: '0.6.0', state: 'dead' }]), 'OK');
-      expectCode(await putWith(false, [{}, { version: '0.6.0' }]), 'OK');
+      for (const client of [db, await fixture.connect([follower!.address])]) await expectServed(fixture, client);
+      expect(cluster.attempts.filter(({ node }) => node === leader).map(({ key }) => key)).toEqual([]);
     },
   },
 ];

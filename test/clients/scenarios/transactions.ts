@@ -1,5 +1,6 @@
 // Transactions under the failure contract, and the arguments that an SDK must reject itself.
 import { expect } from 'vitest';
+import { NodeError } from '../../../packages/norikv-server/src/domain/node-error.js';
 import { Session } from '../session.js';
 import { eventually, expectCode, expectOneWrite, range, type Scenario } from './scenario.js';
 
@@ -34,6 +35,24 @@ export const TRANSACTION_FAULTS: readonly Scenario[] = [
       do expectCode(await db.send({ ...READ_ONLY, timeoutMs: 300 }), 'DEADLINE_EXCEEDED', 'UNAVAILABLE');
       while (reads().length === 0);
       expect(reads().filter(({ identity }) => identity !== undefined)).toEqual([]);
+    },
+  },
+  {
+    name: 'the key of a failed write comes from its index, and never from the message',
+    async run(fixture) {
+      const { cluster, db } = await fixture.connected(1);
+      const keys = [...'abc'];
+      const requests = [
+        { op: 'txn', writes: keys.map((key) => ({ type: 'delete', key })) },
+        { op: 'batch', atomic: true, operations: keys.map((key) => ({ op: 'delete', key })) },
+      ].filter(({ op }) => fixture.offers(op));
+      for (const writeIndex of [0, 2, undefined]) {
+        cluster.script = () => Promise.reject(new NodeError('NOT_A_NUMBER', 'scripted (write 1)', { writeIndex }));
+        for (const request of requests) {
+          const { code, key } = (await db.send(request)).error!;
+          expect([code, key ? atob(key) : undefined], request.op).toEqual(['NOT_A_NUMBER', keys[writeIndex ?? -1]]);
+        }
+      }
     },
   },
   {

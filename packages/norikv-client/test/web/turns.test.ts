@@ -1,5 +1,5 @@
 // Transactions that a node tells to ask for their turn again.
-import { decodeTxnRequest, encodeTxnResponse } from 'norikv-protocol';
+import { decodeTxnRequest, encodeTxnResponse, PROTOCOL_REVISION } from 'norikv-protocol';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { NoriClient } from '../../src/web.js';
 import { CLUSTER_ID, FakeWeb, refusal } from '../support/fake-web.js';
@@ -19,7 +19,11 @@ const start = async (isPage, retryMs = RETRY_MS) => {
     node.isTaken = writes.length === 0;
     const written = writes.map(() => ({ version: { term: 1, index: 1 }, deleted: false, value: 0n, expiresAtMs: 0 }));
     const opened = node.isTaken ? { reads: [undefined], view: Uint8Array.of(1) } : { reads: [] };
-    const headers = { 'content-type': 'application/proto', 'norikv-cluster-id': CLUSTER_ID };
+    const headers = {
+      'content-type': 'application/proto',
+      'norikv-cluster-id': CLUSTER_ID,
+      'norikv-revision': `${PROTOCOL_REVISION}`,
+    };
     return new Response(encodeTxnResponse({ ok: true, writes: written, ...opened }), { headers });
   };
   const fetch = (url, init) => (url.endsWith('Txn') ? serve(decodeTxnRequest(init.body)) : web.fetch(url, init));

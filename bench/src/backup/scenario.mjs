@@ -1,7 +1,7 @@
 // One data set on its way through all commands: loaded, backed up, restored, exported and imported.
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { NoriClient } from 'norikv-client';
+import { connectClient } from '../cluster/client.mjs';
 import { assertClean, generate } from '../cluster/generate.mjs';
 import { keyAt, valuesOf } from '../cluster/keys.mjs';
 import { writeAll } from '../cluster/loops.mjs';
@@ -19,7 +19,7 @@ const WARMUP_MS = 3000;
 const endpointsOf = (cluster) => ['--endpoints', cluster.endpoints.join(',')];
 
 const withClient = async ({ endpoints }, use) => {
-  const client = await NoriClient.connect({ endpoints });
+  const client = await connectClient(endpoints);
   try {
     return await use(client);
   } finally {

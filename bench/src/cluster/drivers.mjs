@@ -1,10 +1,10 @@
 // Node.js clients behind a common interface. Gets resolve to undefined or null for a missing key. `keyForm` converts a
 // key to the type that the client handles fastest.
 import { Redis } from 'ioredis';
-import { NoriClient } from 'norikv-client';
+import { connectClient } from './client.mjs';
 
-const connectNori = async ({ endpoints }) => {
-  const client = await NoriClient.connect({ endpoints });
+const connectNori = async ({ endpoints, root }) => {
+  const client = await connectClient(endpoints, root);
   return {
     keyForm: (text) => new TextEncoder().encode(text),
     put: (key, value) => client.put(key, value),

@@ -3,6 +3,7 @@ import { once } from 'node:events';
 import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
 import { cpuSecondsOf } from '../process-stats.mjs';
+import { ROOTS } from './client.mjs';
 import { assertAlive, startProcess } from './servers.mjs';
 
 const GENERATOR = fileURLToPath(new URL('./generator.mjs', import.meta.url));
@@ -22,7 +23,11 @@ const watchUsage = (processes) => {
 };
 
 const startGenerator = (driver, job, execArgv = []) =>
-  startProcess('the load generator', process.execPath, [...execArgv, GENERATOR, JSON.stringify({ ...job, driver })]);
+  startProcess('the load generator', process.execPath, [
+    ...execArgv,
+    GENERATOR,
+    JSON.stringify({ ...job, driver, root: ROOTS.get(job.endpoints[0]) }),
+  ]);
 
 const collect = async (generator, servers, onMeasuring) => {
   const processes = [...servers, generator];

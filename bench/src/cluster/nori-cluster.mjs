@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
+import { ROOTS } from './client.mjs';
 import { addNoriUser } from './security.mjs';
 import { assertAlive, freePorts, requestText, startProcess, until } from './servers.mjs';
 
@@ -233,6 +234,7 @@ export const openNori = async ({
   ]);
   const cluster = new NoriCluster(servers, ready, start, certificates);
   cluster.workers = workers;
+  for (const endpoint of cluster.endpoints) ROOTS.set(endpoint, root);
   if (settles) await cluster.settle(workers);
   cluster.clientEnv = certificates && addNoriUser(cluster.endpoints, certificates);
   return cluster;

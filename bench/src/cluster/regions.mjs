@@ -1,8 +1,8 @@
 // Times a stale `getMany` of the Node.js client, which reaches each node through a proxy that adds a delay.
 import { FaultProxy } from 'nori-testkit';
-import { NoriClient } from 'norikv-client';
 import { median } from '../median.mjs';
 import { inRounds } from '../runner/compare.mjs';
+import { connectClient, ROOTS } from './client.mjs';
 import { freePorts } from './servers.mjs';
 import { withVariant } from './variants.mjs';
 
@@ -12,7 +12,7 @@ export const STALE_KEYS = 200;
 const KEYS = Array.from({ length: STALE_KEYS }, (_, i) => `key ${i}`);
 const LOCAL_MS = 2;
 
-/** @type {(db: NoriClient, durationMs: number) => Promise<number>} */
+/** @type {(db: import('norikv-client').NoriClient, durationMs: number) => Promise<number>} */
 const medianMs = async (db, durationMs) => {
   const times = [];
   for (const endMs = performance.now() + durationMs; performance.now() < endMs;) {
@@ -40,7 +40,7 @@ export const staleGetsInRegions = async (plan, near) => {
     for (const [name, proxy] of Object.entries(proxies)) {
       proxy.link().delayMs = (variant === 'local' || name === beside ? LOCAL_MS : plan.roundTripMs) / 2;
     }
-    const db = await NoriClient.connect({ endpoints });
+    const db = await connectClient(endpoints, ROOTS.get(cluster.endpoints[0]));
     try {
       await Promise.all(KEYS.map((key) => db.put(key, new Uint8Array(plan.valueBytes))));
       await medianMs(db, plan.windowMs);

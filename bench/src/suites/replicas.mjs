@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { NoriClient } from 'norikv-client';
+import { connectClient } from '../cluster/client.mjs';
 import { keysOfAllGroups } from '../cluster/keys.mjs';
 import { load, VALUE_BYTES } from '../cluster/records.mjs';
 import { setReplicas, withVariant } from '../cluster/variants.mjs';
@@ -31,7 +31,7 @@ const latency = (id, what, operation) => ({
 const raiseAndLower = async (cluster, { megabytes, callers }) => {
   const records = Math.ceil((megabytes * 1e6) / VALUE_BYTES);
   await load(cluster, records);
-  const client = await NoriClient.connect({ endpoints: cluster.endpoints });
+  const client = await connectClient(cluster.endpoints);
   const writers = new Writers(client, await keysOfAllGroups(), { records, callers });
   const change = async (factor) => {
     writers.longestGap = { fromMs: 0, toMs: 0 };

@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { NoriClient } from 'norikv-client';
 import { runCommand } from '../backup/commands.mjs';
+import { connectClient } from '../cluster/client.mjs';
 import { keysOfAllGroups } from '../cluster/keys.mjs';
 import { load, VALUE_BYTES } from '../cluster/records.mjs';
 import { until } from '../cluster/servers.mjs';
@@ -41,7 +41,7 @@ const measure = (variant, plan) =>
     const records = Math.ceil((plan.megabytes * 1e6) / VALUE_BYTES);
     const peakMib = () => Math.max(...cluster.pids.map(peakResidentMibOf));
     await load(cluster, records);
-    const client = await NoriClient.connect({ endpoints: cluster.endpoints });
+    const client = await connectClient(cluster.endpoints);
     const writers = new Writers(client, await keysOfAllGroups(), { records, callers: plan.callers });
     try {
       await sleep(plan.warmupMs);

@@ -1,10 +1,10 @@
-// Release 0.4.0, which knows no merges, works with a repository that has them.
+// The latest release works with a repository whose logs this build has merged.
 import { execFile } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { Keyring, nodeFileSystem, systemClock } from 'nori-io';
-import { Credentials, NoriClient } from 'norikv-client';
+import { Credentials } from 'norikv-client';
 import { expect, test } from 'vitest';
 import { lacking } from '../../../../test/support/prerequisites.js';
 import { openWriter } from '../../src/backup/repository/writer.js';
@@ -13,7 +13,7 @@ import { takeBackup } from '../../src/backup/take/take-backup.js';
 import { withBackupSource } from '../../src/cli/backup/remote-source.js';
 import { EAGER_MERGES } from '../backup/repository/archive.js';
 import { exported, keyVariables } from '../backup/repository/golden-repository.js';
-import { buildReleased, hasReleased, LATEST } from '../cluster/released-build.js';
+import { buildReleased, hasReleased, LATEST, releasedClientOf } from '../cluster/released-build.js';
 import { KEY_A } from '../encryption-keys.js';
 import { environment, NodeProcess } from '../node-process.js';
 import { norikv, withDirectory } from './norikv.js';
@@ -30,7 +30,7 @@ test.skipIf(lacking(hasReleased(commit), 'fetch the full git history (git fetch 
     withDirectory(async (dir) => {
       const binary = await buildReleased(commit, dir);
       const node = await NodeProcess.start(join(dir, 'data'), [], { binary });
-      const db = await NoriClient.connect({ endpoints: [node.rpc] });
+      const db = await (await releasedClientOf(binary)).connect({ endpoints: [node.rpc] });
       const backups = join(dir, 'backups');
       const env = { NORIKV_ENDPOINTS: node.rpc, ...keyVariables(line) };
       const released = async (...args) =>
@@ -58,7 +58,7 @@ test.skipIf(lacking(hasReleased(commit), 'fetch the full git history (git fetch 
             expect(Math.max(...Array.from(writer.latest.groups.values(), ({ logPieces }) => logPieces))).toBeLessThan(
               8,
             );
-            return exported([], env);
+            return exportedByRelease();
           },
         );
       try {
@@ -74,11 +74,12 @@ test.skipIf(lacking(hasReleased(commit), 'fetch the full git history (git fetch 
         expect(await released('backup', 'prune', backups, '--keep-days', '0')).toContain('Removed 32 backups');
         const last = await backUp(9);
         expect(await norikv(['verify', backups], { env })).toMatchObject({ code: 0 });
-        expect(await exported(['--from', backups], env)).toEqual(last);
+        const rows = await exported(['--from', backups], env);
+        expect(rows.map((row) => row.replace(',"more":true', ''))).toEqual(last);
 
         await released('restore', backups, '--node-id', 'copy', '--data-dir', join(dir, 'copy'));
         const copy = await NodeProcess.start(join(dir, 'copy'), ['--node-id', 'copy'], { binary });
-        expect(await exported([], { NORIKV_ENDPOINTS: copy.rpc }).finally(() => copy.stop())).toEqual(last);
+        expect(await exportedByRelease('--endpoints', copy.rpc).finally(() => copy.stop())).toEqual(last);
       } finally {
         await db.close();
         await node.stop();

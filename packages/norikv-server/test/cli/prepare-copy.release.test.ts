@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { NoriClient } from 'norikv-client';
 import { expect, test } from 'vitest';
 import { lacking } from '../../../../test/support/prerequisites.js';
-import { buildReleased, hasReleased, LATEST } from '../cluster/released-build.js';
+import { buildReleased, hasReleased, LATEST, releasedClientOf } from '../cluster/released-build.js';
 import { NodeProcess } from '../node-process.js';
 import { norikv, withDirectory } from './norikv.js';
 
@@ -13,7 +13,7 @@ const OPTIONS = { timeout: 120_000 };
 
 const withNode = async <T>(dataDir: string, use: (db: NoriClient) => Promise<T>, binary?: string): Promise<T> => {
   const node = await NodeProcess.start(dataDir, [], { binary });
-  const db = await NoriClient.connect({ endpoints: [node.rpc] });
+  const db = await (binary ? await releasedClientOf(binary) : NoriClient).connect({ endpoints: [node.rpc] });
   try {
     return await use(db);
   } finally {

@@ -5,7 +5,7 @@ import { buildChecked } from './checked-build.js';
 import { saveFailure, saveHistory } from './checker.js';
 import { Load } from './load.js';
 import { DOUBLE_KINDS, expectMajorityCommits, IDENTITY_KINDS, OPENING, runNemesis, SOAK_KINDS } from './nemesis.js';
-import { buildReleased } from './released-build.js';
+import { buildReleased, releasedClientOf } from './released-build.js';
 import { ServerCluster, type ServerClusterOptions } from './server-cluster.js';
 import { FencedLock } from './workload/fenced-lock.js';
 import { runRound } from './workload/round.js';
@@ -157,6 +157,7 @@ test.each(CASES)(
         const placement = PLACEMENT ?? (at % 2 === (IS_LONG ? 0 : 1) ? 'spread' : 'auto');
         await startCluster(nodes, workers, groups, placement, {
           binary,
+          clientClass: RELEASE === undefined ? undefined : await releasedClientOf(binary),
           ...(RELEASE && { binaryNodes: [1 + ((seed + at) % nodes)] }),
         });
         if (HAS_FIVE_REPLICAS) await raiseReplicas(cluster!);

@@ -1,7 +1,16 @@
 // Builds the `norikv` command, the Node client and nori-raft of a released commit, for rolling-upgrade tests.
 import { execFileSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
-import { existsSync, mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import {
+  copyFileSync,
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
@@ -17,6 +26,7 @@ export const LATEST = RELEASES.at(-1)!;
 export const BASE = RELEASES.find(({ version }) => version === BASE_RELEASE)!;
 
 const ROOT = fileURLToPath(new URL('../../../../', import.meta.url));
+const VIRTUAL_TIME = fileURLToPath(new URL('../simulation/virtual-time.ts', import.meta.url));
 /** Here the builds find their third-party packages, because the root package depends on all that any package needs. */
 const CACHE = join(ROOT, 'node_modules/.cache/norikv-released');
 
@@ -29,12 +39,12 @@ export interface Release {
 
 /**
  * Builds the command, which runs with the currently installed third-party packages. All test files and runs share one
- * build of a commit, until this file or esbuild changes.
+ * build of a commit, until the recipe or esbuild changes.
  * @returns the file to run
  */
 export const buildReleased = async (commit: string): Promise<string> => {
   const id = execFileSync('git', ['-C', ROOT, 'rev-parse', '--verify', `${commit}^{commit}`], { encoding: 'utf8' });
-  const recipe = readFileSync(fileURLToPath(import.meta.url));
+  const recipe = [fileURLToPath(import.meta.url), VIRTUAL_TIME].map((path) => readFileSync(path, 'utf8')).join();
   const dir = join(CACHE, createHash('sha256').update(id).update(ESBUILD_VERSION).update(recipe).digest('hex'));
   const binary = join(dir, 'cli.js');
   if (existsSync(binary)) return binary;
@@ -63,6 +73,13 @@ const SIMULATED = {
   'norikv-server/src/wiring/listeners.ts': 'createAccess',
   'nori-raft/src/tcp-transport.ts': 'TcpTransport',
 };
+/** The same of its client, which is bundled apart, with timers in virtual time. */
+const SIMULATED_CLIENT = {
+  'norikv-client/src/dispatcher.ts': 'Dispatcher',
+  'norikv-client/src/index.ts': 'NoriClient',
+  'norikv-client/src/options.ts': 'resolveOptions',
+  'nori-observe/src/time.ts': 'useClock',
+};
 
 /** @returns the module of the base release that exports {@link SIMULATED} */
 export const buildReleasedNode = async (): Promise<string> =>
@@ -75,9 +92,23 @@ const bundle = async (commit: string, sources: string, outdir: string): Promise<
   execFileSync('tar', ['-x', '-C', sources], { input: archive });
   const packages = join(sources, 'packages');
   writeFileSync(join(outdir, 'package.json'), '{ "type": "module" }\n');
-  const exports = Object.entries(SIMULATED).map(([file, name]) => `export { ${name} } from './${file}';`);
-  writeFileSync(join(packages, 'node.ts'), exports.join('\n'));
+  for (const [name, files] of Object.entries({ node: SIMULATED, 'simulated-client': SIMULATED_CLIENT })) {
+    const exports = Object.entries(files).map(([file, each]) => `export { ${each} } from './${file}';`);
+    writeFileSync(join(packages, `${name}.ts`), exports.join('\n'));
+  }
+  const plugins = [ownPackages(packages)];
+  const options = {
+    outdir,
+    bundle: true,
+    format: 'esm',
+    platform: 'node',
+    target: 'node26',
+    logLevel: 'error',
+    plugins,
+  } as const;
   await build({
+    ...options,
+    splitting: true,
     entryPoints: {
       ...(commit === BASE.commit && { node: join(packages, 'node.ts') }),
       cli: join(packages, 'norikv-server/src/cli/main.ts'),
@@ -87,28 +118,21 @@ const bundle = async (commit: string, sources: string, outdir: string): Promise<
       'raft-wal': join(packages, 'nori-raft/src/wal-storage.ts'),
       'lsm-worker': join(packages, 'nori-lsm/src/lsm-worker.ts'),
     },
-    outdir,
-    bundle: true,
-    splitting: true,
-    format: 'esm',
-    platform: 'node',
-    target: 'node26',
-    logLevel: 'error',
-    plugins: [ownPackages(packages)],
   });
+  if (commit !== BASE.commit) return;
+  copyFileSync(VIRTUAL_TIME, join(packages, 'nori-observe/src/time.ts'));
+  await build({ ...options, entryPoints: [join(packages, 'simulated-client.ts')] });
 };
 
 /** The methods that the released clients have too. */
 export type ReleasedClient = Pick<NoriClient, 'get' | 'getMany' | 'put' | 'close'>;
 
-/** Connects the client that was built with `binary`. */
-export const connectReleased = async <Client = ReleasedClient>(
-  binary: string,
-  endpoints: readonly string[],
-): Promise<Client> => {
-  const { NoriClient } = await import(join(dirname(binary), 'client.js'));
-  return NoriClient.connect({ endpoints, timeoutMs: 60_000 });
-};
+/** The client that was built with `binary`. This build's client refuses the nodes of a release. */
+export const releasedClientOf = async (binary: string): Promise<typeof NoriClient> =>
+  (await import(join(dirname(binary), 'client.js'))).NoriClient;
+
+export const connectReleased = async (binary: string, endpoints: readonly string[]): Promise<ReleasedClient> =>
+  (await releasedClientOf(binary)).connect({ endpoints, timeoutMs: 60_000 });
 
 /** Resolves the repository's own packages to the commit's sources, and leaves all others external. */
 const ownPackages = (packages: string): Plugin => ({

@@ -42,6 +42,8 @@ export interface ServerClusterOptions {
   readonly clientProxies?: boolean;
   /** The command that nodes run; default: this build's. See {@link ServerCluster.upgrade}. */
   readonly binary?: string | undefined;
+  /** What {@link ServerCluster.client} connects. Default: this build's. */
+  readonly clientClass?: typeof NoriClient | undefined;
   /** The nodes that run `binary`. Default: all. */
   readonly binaryNodes?: readonly number[];
   /** Sees the bytes that pass the proxies. */
@@ -556,7 +558,7 @@ export class ServerCluster {
 
   /** Connects a client that is closed with the cluster. */
   async client(options: Partial<NoriClientOptions> = {}): Promise<NoriClient> {
-    const client = await NoriClient.connect({
+    const client = await (this.#options.clientClass ?? NoriClient).connect({
       endpoints: this.numbers.map((number) => this.rpc(number)),
       ...this.#credentials,
       ...options,

@@ -1,5 +1,5 @@
 // What clients see of transactions, watches and expiries during a rolling upgrade, and after it.
-import type { Change, NoriClient, WatchBatch } from 'norikv-client';
+import { type Change, NoriClient, type WatchBatch } from 'norikv-client';
 import { NoriClient as WebClient } from 'norikv-client/web';
 import { expect } from 'vitest';
 import type { ReleasedClient } from './released-build.js';
@@ -16,14 +16,14 @@ const text = (bytes: Uint8Array | undefined): string => Buffer.from(bytes ?? [])
 const range = (from: number, count: number): number[] => Array.from({ length: count }, (_, i) => from + i);
 
 export class UpgradeFeatures {
+  /** Used beside the released client. This build's needs an upgraded node. */
+  client!: NoriClient;
   readonly #cluster: ServerCluster;
-  readonly #client: NoriClient;
   readonly #released: ReleasedClient;
   readonly #createdAtMs = Date.now();
 
-  constructor(cluster: ServerCluster, client: NoriClient, released: ReleasedClient) {
+  constructor(cluster: ServerCluster, released: ReleasedClient) {
     this.#cluster = cluster;
-    this.#client = client;
     this.#released = released;
   }
 
@@ -33,7 +33,7 @@ export class UpgradeFeatures {
 
   /** Reads with both clients, and through every node. */
   async expectExpiring(): Promise<void> {
-    for (const client of [this.#released, this.#client]) {
+    for (const client of [this.#released, this.client]) {
       const entries = [...(await client.getMany(EXPIRING)), ...(await Promise.all(EXPIRING.map((k) => client.get(k))))];
       expect(entries.map((entry) => text(entry?.value))).toEqual([...EXPIRING, ...EXPIRING]);
       for (const { expiresAtMs } of entries.map((entry) => entry!)) {
@@ -47,21 +47,17 @@ export class UpgradeFeatures {
     }
   }
 
-  /** Keys-only scans, counts and prefix deletes work through every node. */
-  async expectKeyRanges(): Promise<void> {
+  /** Keys-only scans, counts and prefix deletes work through every upgraded node. */
+  async expectKeyRanges(upgraded: number): Promise<void> {
     const prefix = 'range/';
     const keys = range(10, 12).map((i) => new TextEncoder().encode(`${prefix}${i}`));
-    for (const number of this.#cluster.numbers) {
+    for (const number of range(1, upgraded)) {
       const web = await WebClient.connect({ endpoints: `http://${this.#cluster.rpc(number)}`, timeoutMs: 60_000 });
-      await Promise.all(keys.map((key) => this.#client.put(key, key)));
+      await Promise.all(keys.map((key) => this.client.put(key, key)));
       const found: unknown[] = [];
       for await (const entry of web.scan({ prefix, keysOnly: true })) found.push(entry);
       expect(found).toStrictEqual(keys.map((key) => ({ key })));
-      const counts = [
-        await web.count({ prefix }),
-        await this.#client.count({ prefix }),
-        await web.deletePrefix(prefix),
-      ];
+      const counts = [await web.count({ prefix }), await this.client.count({ prefix }), await web.deletePrefix(prefix)];
       expect(counts).toEqual(counts.map(() => keys.length));
       await web.close();
     }
@@ -71,7 +67,7 @@ export class UpgradeFeatures {
   async count(round: number): Promise<void> {
     const expected = range(round * INCREMENTS + 1, INCREMENTS);
     const increments = COUNTERS.map(async (key) => {
-      const values = await Promise.all(expected.map(() => this.#client.increment(key)));
+      const values = await Promise.all(expected.map(() => this.client.increment(key)));
       expect(values.sort((a, b) => a - b)).toEqual(expected);
       expect(text((await this.#released.get(key))?.value)).toBe(String(expected.at(-1)));
     });
@@ -86,10 +82,10 @@ export class UpgradeFeatures {
    * waiters. Then each sees the expiry events of the other's keys.
    */
   async transferAndExpire(): Promise<void> {
-    const clients = [this.#client, this.#released as NoriClient];
+    const clients = [this.client, this.#released as NoriClient];
     const balances = async (client) =>
       (await client.txn({ reads: ACCOUNTS })).reads.map((entry) => Number(text(entry?.value)));
-    const before = await balances(this.#client);
+    const before = await balances(this.client);
     const transfers = clients.map(async (client) => {
       await using lock = await client.lock('bank', { ttlMs: 60_000 });
       for (const to of ACCOUNTS.slice(1)) {
@@ -107,8 +103,8 @@ export class UpgradeFeatures {
     const expiries = clients.map(async (client, at) => {
       const prefix = `brief ${at}/`;
       const keys = ACCOUNTS.map((key) => prefix + key);
-      // The released client asks for expiries, and gives them a kind of their own.
-      const watch = client.watch(client === this.#client ? { prefix } : { prefix, expiries: true });
+      // The released client must ask for expiries, and gives them a kind of their own.
+      const watch = client.watch(client instanceof NoriClient ? { prefix } : { prefix, expiries: true });
       await watch.next();
       await Promise.all(keys.map((key) => clients[1 - at].put(key, '', { ttlMs: 1 })));
       const expired = [];
@@ -128,8 +124,8 @@ export class UpgradeFeatures {
     const describe = ({ key, value, version, expiresAtMs }: Omit<Change, 'kind'>) =>
       [text(key), text(value), version.term, version.index, expiresAtMs].join();
     const scanned: string[] = [];
-    for await (const entry of this.#client.scan({ withExpiry: true })) scanned.push(describe(entry));
-    const batches = this.#client.watch({ initial: true })[Symbol.asyncIterator]();
+    for await (const entry of this.client.scan({ withExpiry: true })) scanned.push(describe(entry));
+    const batches = this.client.watch({ initial: true })[Symbol.asyncIterator]();
     const next = async (): Promise<WatchBatch> => (await batches.next()).value!;
     const initial = new Set<string>();
     for (let batch: WatchBatch | undefined; batch?.cursor === undefined;) {
@@ -141,7 +137,7 @@ export class UpgradeFeatures {
     await this.count(round);
     const keys = COUNTERS.flatMap((key) => [key, `plain ${key}`]);
     // A key's deletion follows all its other changes.
-    await Promise.all(keys.map((key) => this.#client.delete(key)));
+    await Promise.all(keys.map((key) => this.client.delete(key)));
     const seen = new Map<string, string[]>();
     for (let deleted = 0; deleted < keys.length;) {
       for (const { kind, key, value } of (await next()).changes) {

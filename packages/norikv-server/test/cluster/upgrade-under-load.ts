@@ -1,14 +1,21 @@
 import { Rng, seedFromEnv, sleep } from 'nori-testkit';
-import { Credentials } from 'norikv-client';
+import { Credentials, NoriClient } from 'norikv-client';
 import { expect, onTestFinished, test } from 'vitest';
 import { lacking } from '../../../../test/support/prerequisites.js';
 import { version as VERSION } from '../../package.json';
 import { deploy } from '../../src/cli/deploy/deploy.js';
 import { Fleet } from '../../src/cli/deploy/fleet.js';
 import { BASE_LEVEL, FEATURE_LEVEL } from '../../src/domain/cluster/features.js';
-import { norikv } from '../cli/norikv.js';
+import { norikv, withDirectory } from '../cli/norikv.js';
 import { Load } from './load.js';
-import { buildReleased, connectReleased, hasReleased, type Release, type ReleasedClient } from './released-build.js';
+import {
+  buildReleased,
+  connectReleased,
+  hasReleased,
+  type Release,
+  type ReleasedClient,
+  releasedClientOf,
+} from './released-build.js';
 import { ServerCluster } from './server-cluster.js';
 import { UpgradeFeatures } from './upgrade-features.js';
 
@@ -30,15 +37,38 @@ export const untilReady = async (one: ServerCluster, number: number): Promise<vo
 const testWith = (commit: string) =>
   test.skipIf(lacking(hasReleased(commit), 'fetch the full git history (git fetch --unshallow)'));
 
-const startReleased = async (commit: string, args: readonly string[] = []) => {
+const startReleased = async (commit: string, args: readonly string[] = [], env = {}) => {
   const binary = await buildReleased(commit);
-  const one = await ServerCluster.start({ nodes: 3, clientProxies: true, binary, args });
+  const one = await ServerCluster.start({
+    nodes: 3,
+    clientProxies: true,
+    binary,
+    args,
+    env,
+    clientClass: await releasedClientOf(binary),
+  });
   onTestFinished(() => one.close());
   const endpoints = one.numbers.map((number) => one.rpc(number));
   const released = await connectReleased(binary, endpoints);
   onTestFinished(() => released.close());
   return { one, released };
 };
+
+const connectUpgraded = async (one: ServerCluster, numbers = one.numbers): Promise<NoriClient> => {
+  const client = await NoriClient.connect({ endpoints: numbers.map((number) => one.rpc(number)), timeoutMs: 60_000 });
+  onTestFinished(() => client.close());
+  return client;
+};
+
+/** Runs this build's command, which must succeed. */
+const commandOf =
+  (one: ServerCluster) =>
+  async (line: string, numbers = one.numbers): Promise<string> => {
+    const env = { ...one.commandEnv, NORIKV_ENDPOINTS: numbers.map((number) => one.rpc(number)).join() };
+    const { code, text, stderr } = await norikv(line.split(' '), { env });
+    expect(code, `${line}\n${stderr}`).toBe(0);
+    return text;
+  };
 
 /** Writes large keys through any client, and reads all of them back. */
 const ledger = () => {
@@ -60,14 +90,20 @@ export const testUpgrade = ({ commit, version, level }: Release): void =>
   testWith(commit)(`${version} is upgraded node by node, under load`, OPTIONS, async () => {
     // Only with many groups do both builds lead at once.
     const { one, released } = await startReleased(commit, ['--replication-groups', '24']);
-    const features = new UpgradeFeatures(one, await one.client({ timeoutMs: 60_000 }), released);
+    const features = new UpgradeFeatures(one, released);
+    const run = commandOf(one);
     let round = 0;
-    const expectMixed = async (): Promise<void> => {
+    const expectMixed = async (upgraded: number): Promise<void> => {
       await untilLevel(one, level);
+      // The first endpoint is not upgraded yet.
+      await run(`put command ${upgraded}`, one.numbers.toReversed());
+      expect(await run('get command', [upgraded])).toBe(`${upgraded}\n`);
+      features.client = await connectUpgraded(one, [upgraded]);
       await features.count(round++);
       await features.expectExpiring();
-      await features.expectKeyRanges();
+      await features.expectKeyRanges(upgraded);
       await features.transferAndExpire();
+      await features.client.close();
     };
     await features.putExpiring();
     const load = new Load(one, new Rng(seedFromEnv()), 'upgrade');
@@ -80,7 +116,7 @@ export const testUpgrade = ({ commit, version, level }: Release): void =>
         await Promise.race([one.upgrade(number), one.broken, running]);
         // As an operator does: the next node is stopped only when this one is ready, with old leaders or new ones.
         await Promise.race([untilReady(one, number), one.broken, running]);
-        if (number < one.numbers.length) await Promise.race([expectMixed(), one.broken, running]);
+        if (number < one.numbers.length) await Promise.race([expectMixed(number), one.broken, running]);
       }
       await Promise.race([untilLevel(one, FEATURE_LEVEL), one.broken]);
       isUpgraded = true;
@@ -91,23 +127,36 @@ export const testUpgrade = ({ commit, version, level }: Release): void =>
       isUpgraded = true;
       await load.close();
     }
+    features.client = await connectUpgraded(one);
     await Promise.race([features.expectWatched(round), one.broken]);
   });
 
 export const testRollback = ({ commit, version, level }: Release): void =>
   testWith(commit)(`${version} is upgraded with a hold, split, and rolled back`, OPTIONS, async () => {
     const { one, released } = await startReleased(commit);
-    const client = await one.client({ timeoutMs: 60_000 });
-    const features = new UpgradeFeatures(one, client, released);
+    const features = new UpgradeFeatures(one, released);
     const { write, check } = ledger();
     await features.putExpiring();
+    // An operator installs the new command first.
+    const run = commandOf(one);
+    await withDirectory(async (dir) => {
+      expect(await run('status')).toContain(version);
+      await run(`backup init ${dir}`);
+      await run(`backup ${dir}`);
+    });
+    await expect
+      .poll(() => norikv(['status', '--safe-to-stop', 'n1'], { env: one.commandEnv }), WAIT)
+      .toMatchObject({ code: 0 });
+    await deployTo(one, version);
     // The variable stays set during the rollback.
     one.env = { NORIKV_HOLD_FEATURE_LEVEL: String(level) };
     for (const number of one.numbers) {
       await one.upgrade(number);
       await untilReady(one, number);
-      await write(client);
+      await write(released);
     }
+    const client = await connectUpgraded(one);
+    features.client = client;
     for (const number of one.numbers) await expect.poll(() => one.metric(number, HOLD), WAIT).toBe(level);
     const status = await norikv(['status'], { env: one.commandEnv });
     expect(status.text).toMatch(new RegExp(`feature level +${level}\\b.*, held at ${level} by n1, n2, n3`));
@@ -120,6 +169,9 @@ export const testRollback = ({ commit, version, level }: Release): void =>
     expect(await norikv(['compact'], { env: one.commandEnv })).toMatchObject({ code: 0 });
     await write(client);
 
+    // Programs are rolled back before the nodes.
+    await client.close();
+    features.client = await one.client({ timeoutMs: 60_000 });
     // One node returns to the release after a crash, and the others after a clean stop.
     await one.kill(1);
     for (const number of one.numbers) {
@@ -158,17 +210,12 @@ const deployTo = (one: ServerCluster, version: string): Promise<void> => {
 /** The base release needs a full stop only with a hold, and later ones never. */
 export const testFullStop = ({ commit, version, level }: Release): void =>
   testWith(commit)(`${commit} refuses a rolling upgrade, and takes a full stop without a node`, OPTIONS, async () => {
-    const { one, released } = await startReleased(commit);
+    const isHeld = level === BASE_LEVEL;
+    const { one, released } = await startReleased(commit, [], isHeld ? { NORIKV_HOLD_FEATURE_LEVEL: '14' } : {});
+    one.env = {};
     const { write, check } = ledger();
     await write(released);
-    const isHeld = level === BASE_LEVEL;
-    if (isHeld) {
-      await deployTo(one, version);
-      one.env = { NORIKV_HOLD_FEATURE_LEVEL: '14' };
-      await one.rollBack(2);
-      one.env = {};
-      await expect.poll(() => one.metric(1, HOLD), WAIT).toBe(14);
-    }
+    if (isHeld) await expect.poll(() => one.metric(1, HOLD), WAIT).toBe(14);
     const fault = isHeld ? 'has hold-feature-level 14' : 'runs NoriKV 0.[0-7].0';
     const cause = new RegExp(`Node n[123] ${fault}.* one at a time, or stop all nodes`);
     await expect(deployTo(one, version)).rejects.toThrow(cause);
@@ -186,7 +233,7 @@ export const testFullStop = ({ commit, version, level }: Release): void =>
     await Promise.all(one.numbers.map((number) => one.kill(number)));
     await Promise.all([1, 3].map((number) => one.upgrade(number)));
     await Promise.race([untilLevel(one, BASE_LEVEL), one.broken]);
-    const client = await one.client({ timeoutMs: 60_000 });
+    const client = await connectUpgraded(one);
     await check(client);
     expect(await client.increment('counter')).toBe(1);
     await write(client);

@@ -2,9 +2,7 @@
 // without an SDK.
 
 import type { Process, Rng } from 'nori-testkit';
-import { Dispatcher } from '../../../norikv-client/src/dispatcher.js';
-import { NoriClient, type NoriClientOptions, NoriError } from '../../../norikv-client/src/index.js';
-import { resolveOptions } from '../../../norikv-client/src/options.js';
+import { type NoriClient, type NoriClientOptions, NoriError } from '../../../norikv-client/src/index.js';
 import type { NodeError } from '../../src/domain/node-error.js';
 import type {
   KvOperations,
@@ -14,6 +12,7 @@ import type {
   WriteIdentity,
   WriteOperation,
 } from '../../src/ports/kv.js';
+import { BUILDS } from './builds.js';
 import { clientAddress, type SharedState } from './simulated-node.js';
 import { nodeTxnOf, sendSdkTxn, type TextTxn, type TextTxnResult, textResultOf } from './txn-requests.js';
 import { plainWatch, sdkWatch, type WatchRequest, type WatchStream } from './watch-streams.js';
@@ -124,6 +123,8 @@ export const connectClient = async (shared: SharedState, process: Process): Prom
     to.keepAlive
       ? connect(to)
       : connect(to).once('data', (head) => head.includes(' 101 ') && shared.count('pipeline upgraded'));
+  // Programs are upgraded after the nodes.
+  const { Dispatcher, NoriClient, resolveOptions } = shared.installed.size > 0 ? BUILDS.released! : BUILDS.current;
   const dispatcher = new Dispatcher({ ...resolveOptions(options), dial: dial as never });
   await dispatcher.start();
   return Reflect.construct(NoriClient, [dispatcher, shared.hasher]);

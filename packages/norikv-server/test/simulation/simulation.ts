@@ -9,6 +9,7 @@ import { Ageing } from './ageing.js';
 import { scaleAgeingLimits } from './ageing-patches.js';
 import { recordAppliesIn } from './applied-log.js';
 import { Backups, writeChainLink } from './backups.js';
+import { BUILDS } from './builds.js';
 import { Caller, type CallerKind, type HistoryOperation } from './caller.js';
 import type { Coverage, CoveredEvent } from './coverage.js';
 import { Emptying } from './emptying.js';
@@ -41,7 +42,6 @@ import { TopologyChanges } from './topology.js';
 import { Transactions } from './transactions.js';
 import { Upgrades } from './upgrades.js';
 import { UserChanges } from './user-changes.js';
-import { useClock } from './virtual-time.js';
 import { checkWorkers, startWorkers } from './workers.js';
 import { checkWrongClocksAreIsolated, setMinorityWrong, writeLongLivedKeys } from './wrong-clocks.js';
 import { addZones, checkZones, setInitialZones } from './zones.js';
@@ -558,7 +558,7 @@ export const runSimulation = async (
   logger?: Logger,
 ): Promise<RunReport> => {
   const sim = new Simulation(plan, hasher, log, logger);
-  useClock(sim.clock);
+  for (const { useClock } of Object.values(BUILDS)) useClock(sim.clock);
   // norikv-client uses Math.random for its backoff and its choice of nodes.
   const { random } = Math;
   const mathRandom = new Rng(plan.seed);

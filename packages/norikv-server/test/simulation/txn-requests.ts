@@ -97,7 +97,7 @@ export const sendSdkTxn = async (client: NoriClient, txn: TextTxn, timeoutMs: nu
         value: write.value,
         ttlMs,
         keepTtl: write.keepTtl,
-        expiresAtMs: write.expiresAtMs,
+        ...(write.expiresAtMs && { expiresAtMs: write.expiresAtMs }),
       };
     if (write.kind === 'increment')
       return { type: write.kind, key, by: write.by, ttlMs, ...(write.min !== undefined && { min: write.min }) };

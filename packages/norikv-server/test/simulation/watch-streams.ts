@@ -1,5 +1,5 @@
 // The two ways in which a simulated caller watches: through norikv-client, or with one stream to one node.
-import type { NoriClient } from '../../../norikv-client/src/index.js';
+import { NoriClient } from '../../../norikv-client/src/index.js';
 import { NodeError } from '../../src/domain/node-error.js';
 import type { ChangeFeed } from '../../src/ports/change-feed.js';
 import type { TextChange } from './group-model.js';
@@ -59,7 +59,9 @@ export const sdkWatch = (client: NoriClient, { keys, prefixes, partial: _, ...re
   const ranges = prefixes.includes('')
     ? {}
     : { ...(keys.length > 0 && { keys }), ...(prefixes.length > 0 && { prefixes }) };
-  const batches = client.watch({ ...request, ...ranges, signal: abort.signal });
+  // The released client must ask for expiries.
+  const expiries = client instanceof NoriClient ? {} : { expiries: true };
+  const batches = client.watch({ ...request, ...ranges, ...expiries, signal: abort.signal });
   return { next: async () => textBatchOf((await batches.next()).value!), close: () => abort.abort() };
 };
 

@@ -301,7 +301,7 @@ export class OperationReader {
     const rule = RULE_OF_KIND[kind];
     if (rule === undefined) throw new ProtocolError('PROTOCOL_MALFORMED', unknownKind(row, kind));
     this.id = frame.firstId + row;
-    this.kind = kind >= PUT_KIND.keepTtl ? OPERATION_KIND.put : kind;
+    this.kind = kind === PUT_KIND.keepTtl || kind === PUT_KIND.expiresAt ? OPERATION_KIND.put : kind;
     this.key = frame.keys[row]!;
     const timeouts = frame.timeoutsMs;
     this.timeoutMs = timeouts.length === 0 ? 0 : timeouts.length === 1 ? timeouts[0]! : timeouts[row]!;

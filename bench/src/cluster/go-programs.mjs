@@ -1,7 +1,7 @@
 // Builds the Go programs of ../go, at the versions in its go.mod: the etcd server, and the load generator (etcd's own
 // client, NoriKV's SDK and plain gRPC). Go's build cache makes every build after the first take seconds.
 import { execFile } from 'node:child_process';
-import { fileURLToPath } from 'node:url';
+import { fileURLToPath, pathToFileURL } from 'node:url';
 import { promisify } from 'node:util';
 
 const run = promisify(execFile);
@@ -18,13 +18,19 @@ const build = async (name, source, module = '../go') => {
   return binary;
 };
 
-let generator;
+const generators = new Map();
 let etcd;
 let hashicorp;
 let driver;
 
-/** Resolves to the path of the load generator, or rejects with the reason why it cannot be built. */
-export const goClient = () => (generator ??= build('generator', './generator'));
+/**
+ * Resolves to the path of the load generator, or rejects with the reason why it cannot be built.
+ * @param {string} [root] the checkout whose generator and SDK to build. Default: this one
+ */
+export const goClient = (root) =>
+  generators.getOrInsertComputed(root, () =>
+    build(`generator-${generators.size}`, './generator', root && pathToFileURL(`${root}/bench/src/go`).href),
+  );
 
 /** @type {() => Promise<string>} The SDK's conformance driver. Its own build is not optimized. */
 export const goDriver = () => (driver ??= build('driver', '.', '../../../clients/go/conformance'));

@@ -5,6 +5,7 @@
 // ../go/generator. Some take a JSON object at the end of the line, and print a latency or a JSON object.
 import { readFileSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
+import { ROOTS } from '../cluster/client.mjs';
 import { goClient } from '../cluster/go-programs.mjs';
 import { prepare, ROOT, startProgram } from './programs.mjs';
 
@@ -26,7 +27,7 @@ const argumentsOf = (endpoints, { callers, keys, valueBytes }) =>
 export const startGo = async (endpoints, plan, driver = 'sdk', clients = 1) =>
   startGenerator(
     'the Go generator',
-    [await goClient(), ...argumentsOf(endpoints, plan), driver, String(clients)],
+    [await goClient(ROOTS.get(endpoints[0])), ...argumentsOf(endpoints, plan), driver, String(clients)],
     plan.clientEnv,
   );
 

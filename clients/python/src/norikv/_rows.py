@@ -3,6 +3,7 @@
 from collections import deque
 from collections.abc import Iterable
 from itertools import repeat
+from operator import attrgetter
 from typing import Any, Protocol, cast
 
 from ._arguments import (
@@ -26,6 +27,8 @@ from ._errors import InvalidArgumentError, NoriError, error
 from ._messages import ScanColumns, ScanRequest, ScanResponse
 from ._public import public
 from ._types import INTEGER_MAX, Bytes, Consistency, Deletion, Entry, KeyEntry, Seconds, UnixTime, Version, VersionLike
+
+_VERSION, _TERM_AND_INDEX = attrgetter("version"), attrgetter("term", "index")
 
 
 class Columns:
@@ -80,6 +83,14 @@ def read_expiry(expiry_ms: float) -> float | None:
 def read_entry(key: bytes, message: Any) -> Entry:
     """Converts a ``GetResponse`` or a ``ScanEntry``."""
     return Entry(key, message.value, read_version(message.version), read_expiry(message.expires_at_ms))
+
+
+def read_gets(keys: list[bytes], gets: list[Any]) -> list[Entry | None]:
+    """Converts one ``GetResponse`` per key. For many keys, this is faster than ``read_entry``."""
+    versions = map(tuple.__new__, repeat(Version), map(_TERM_AND_INDEX, map(_VERSION, gets)))
+    expiries = [get.expires_at_ms / 1000 or None for get in gets]
+    entries = from_columns(Entry, keys, [get.value for get in gets], versions, expiries)
+    return [entry if get.found else None for entry, get in zip(entries, gets)]
 
 
 def _suits_follower(consistency: int, max_staleness_ms: int) -> bool:

@@ -4,6 +4,7 @@ import contextlib
 import math
 import sys
 from collections.abc import Generator, Iterator
+from operator import length_hint
 from typing import Any
 
 from ._clock import monotonic
@@ -39,8 +40,8 @@ class _Lifetime(Task):
         """The client refuses a read outside it without a request."""
         self.closed: NoriError | None = None
         """What reads raise from now on."""
-        self.scans: set[int] = set()
-        """The IDs of the unfinished scans. A reference would keep a dropped scan alive."""
+        self.scans: dict[int, Iterator[Entry | KeyEntry]] = {}
+        """The rest of the page of each unfinished scan, by its ID. A reference would keep a dropped scan alive."""
         self.idle_renewals = 0
         self._engine = engine
         self._level = level
@@ -64,10 +65,13 @@ class _Lifetime(Task):
             opening = self._send(self._scope.timeout, open_view="VIEW_KIND_SNAPSHOT", **fields)
             self.view = opened_view((yield from opening))
             self.notify()
-        due = self.scheduler.clock() + _RENEW_INTERVAL
+        due, unread = self.scheduler.clock() + _RENEW_INTERVAL, 0
         while self.closed is None:
             if self.scheduler.clock() >= due:
                 due = self.scheduler.clock() + _RENEW_INTERVAL
+                before, unread = unread, sum(map(length_hint, self.scans.copy().values()))
+                if unread < before:
+                    self.idle_renewals = 0
                 if self.scans and self.idle_renewals < _IDLE_RENEWALS_MAX:
                     self.idle_renewals += 1
                     # The next read reports a lost snapshot.
@@ -129,11 +133,8 @@ class SnapshotView:
 
     def renewing(self, scan: int, page: ScanPage) -> Iterator[Entry | KeyEntry]:
         """Passes a page to the application, and renews the snapshot until the scan with this ID is closed."""
-        lifetime = self.lifetime
-        lifetime.scans.add(scan)
-        for entry in page:
-            lifetime.idle_renewals = 0
-            yield entry
+        self.lifetime.scans[scan], self.lifetime.idle_renewals = (entries := iter(page)), 0
+        return entries
 
     def close_soon(self) -> None:
         self.lifetime.close(error("INVALID_ARGUMENT", "The snapshot is closed. Finish its reads before you close it"))
@@ -182,4 +183,4 @@ class _SnapshotPages(Pages):
         return self._view.renewing(id(self), page)
 
     def close(self) -> None:
-        self._view.lifetime.scans.discard(id(self))
+        self._view.lifetime.scans.pop(id(self), None)

@@ -7,7 +7,7 @@ from ._errors import error
 from ._messages import TxnResponse
 from ._plans import Plan
 from ._requests import Pages
-from ._rows import read_entry
+from ._rows import read_gets
 from ._transactions import TXN_OPERATIONS_MAX, Check, Txn, Write
 from ._types import Entry, Seconds, Version
 
@@ -50,5 +50,5 @@ def read_in_parts(keys: list[bytes], read: Callable[[list[bytes], bool], Plan[An
         reads = (yield from read(part, len(found) + size >= len(keys))).reads
         if not 0 < (size := len(reads)) <= len(part):
             raise error("INTERNAL", "A node did not return the results of the first keys")
-        found += [read_entry(key, each) if each.found else None for key, each in zip(part, reads)]
+        found += read_gets(part[:size], reads[:])
     return found

@@ -10,7 +10,7 @@ import java.util.Collection;
 import java.util.HashMap;
 import java.util.Map;
 
-/** Shows a scan the writes that its transaction had buffered at its start. The node merges their keys into its pages. */
+/** Shows a scan the writes that were buffered at its start. The node merges their keys into its pages. */
 final class ScanOverlay {
   private final Map<ByteString, TxnWrite> writes = new HashMap<>();
   private final boolean withExpiry;

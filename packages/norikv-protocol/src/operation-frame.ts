@@ -8,6 +8,7 @@ import {
   type OperationKind,
   type OperationRule,
   PUT_KIND,
+  type RowKind,
   RULE_OF_KIND,
   type WriteOption,
 } from './operation-kinds.js';
@@ -297,7 +298,7 @@ export class OperationReader {
       this.#frame = undefined;
       return false;
     }
-    const kind = frame.kinds[row] as OperationKind;
+    const kind = frame.kinds[row] as RowKind;
     const rule = RULE_OF_KIND[kind];
     if (rule === undefined) throw new ProtocolError('PROTOCOL_MALFORMED', unknownKind(row, kind));
     this.id = frame.firstId + row;

@@ -167,6 +167,7 @@ export const RELEASE_RUNS = runsOf({
   splitMixed: [1],
   splitScans: [4],
   splitRetries: [5],
+  splitRangeDeletes: [1],
   splitTxns: [6],
   splitViews: [7],
   splitLocks: [8],

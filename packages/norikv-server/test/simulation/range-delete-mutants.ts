@@ -7,13 +7,13 @@ const FILE = 'core/range-delete/range-deletes';
 export const RANGE_DELETE_MUTANTS: readonly DirectedMutant[] = [
   directed(
     'range-delete-checks-nothing',
-    deletes('a small range loses only'),
+    deletes('loses only the keys of one instant'),
     'A range delete removes a key that was written after its snapshot.',
     patch(FILE, "checks: keys.map(({ key, version }) => ({ kind: 'version', key, version }))", 'checks: []'),
   ),
   directed(
     'range-delete-reads-current-data',
-    deletes('a large range loses only'),
+    deletes('loses only the keys of one instant'),
     'The later pages of a range delete have keys that were written after the first.',
     patch(FILE, '{ openSnapshot: true } : unread', '{ openSnapshot: true } : { token: unread.token }'),
   ),

@@ -1,9 +1,8 @@
+// The route's requests, against a node whose steps are scripted. test/wiring has the range deletes themselves.
 import { until } from 'nori-testkit';
-import { afterEach, beforeEach, expect, test } from 'vitest';
+import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { NodeError } from '../../../src/domain/node-error.js';
 import { startHttpPort } from '../support/ports.js';
-
-const KEYS = 600;
 
 let server: Awaited<ReturnType<typeof startHttpPort>>;
 
@@ -11,21 +10,32 @@ const send = async (path: string, init: RequestInit = {}): Promise<Record<string
   const response = await fetch(`${server.url}${path}`, { method: 'DELETE', ...init });
   return { status: response.status, ...((await response.json()) as object) };
 };
-const count = async (): Promise<unknown> => (await send('/kv/?count=true', { method: 'GET' })).count;
+/** The range of each request that has reached the node. */
+let ranges = [];
+/** Runs before the response to a request. */
+let onRequest: () => unknown;
 
 beforeEach(async () => {
   server = await startHttpPort();
-  const puts = Array.from({ length: KEYS }, (_, i) => ({ op: 'put', key: `${i === 0 ? 'b' : 'a'}${i}`, value: '' }));
-  await send('/kv/', { method: 'POST', body: JSON.stringify(puts) });
+  ranges = [];
+  onRequest = () => {};
+  server.node.txn = async ({ txn }) => {
+    const number = ranges.push(txn.deleteRange);
+    await onRequest();
+    return { ok: true, reads: [], writes: [], deleted: 100, nextStep: number % 3 ? Uint8Array.of(number) : undefined };
+  };
 });
 
 afterEach(() => server.transport.close());
 
-test('deletes a prefix in bounded pages, and everything with all=true', async () => {
-  expect(await send('/kv/?prefix=a')).toEqual({ status: 200, deleted: KEYS - 1 });
-  expect(server.node.scans).toMatchObject(new Array(3).fill({ keysOnly: true, forDelete: true, limit: 256 }));
-  expect(await send('/kv?prefix=a')).toEqual({ status: 200, deleted: 0 });
-  expect(await send('/kv/?all=true')).toEqual({ status: 200, deleted: 1 });
+test('sends each step back with the range, and adds up the counts', async () => {
+  expect(await send('/kv/?prefix=a&end=ab')).toEqual({ status: 200, deleted: 300 });
+  expect(ranges.map(({ prefix, end, step }) => `${prefix} ${end} ${step}`)).toEqual(
+    [undefined, 1, 2].map((step) => `${ranges[0].prefix} ${ranges[0].end} ${step}`),
+  );
+  expect([...ranges[0].prefix, ...ranges[0].end]).toEqual([97, 97, 98]);
+  expect(await send('/kv?all=true')).toEqual({ status: 200, deleted: 300 });
+  expect(ranges[3]).toMatchObject({ prefix: { length: 0 }, start: undefined, end: undefined });
 });
 
 test('a typing mistake or an empty variable deletes nothing', async () => {
@@ -37,28 +47,23 @@ test('a typing mistake or an empty variable deletes nothing', async () => {
   }
   expect(await send('/kv/?all=true', { body: 'prefix=z' })).toMatchObject({ status: 400 });
   expect(await send('/kv/?prefix=a', { headers: { 'if-match': '"1.1"' } })).toMatchObject({ status: 400 });
-  expect(await count()).toBe(KEYS);
+  expect(ranges).toEqual([]);
 });
 
 test('a failure reports how many keys were deleted', async () => {
-  const write = server.node.write.bind(server.node);
-  let writes = 0;
-  server.node.write = (request) =>
-    ++writes === 300 ? request.sink.failed(0, new NodeError('RESOURCE_EXHAUSTED', 'Full')) : write(request);
-  expect(await send('/kv/?prefix=a')).toMatchObject({ status: 429, code: 'RESOURCE_EXHAUSTED', deleted: 511 });
-  expect(await count()).toBe(KEYS - 511);
+  onRequest = () => ranges.length === 3 && Promise.reject(new NodeError('RESOURCE_EXHAUSTED', 'Full'));
+  expect(await send('/kv/?prefix=a')).toMatchObject({ status: 429, code: 'RESOURCE_EXHAUSTED', deleted: 200 });
 });
 
-test('a disconnect stops it after the current page', async () => {
-  const scan = server.node.scan.bind(server.node);
+test('a disconnect stops it after the current step', async () => {
   const aborted = new AbortController();
-  server.node.scan = async (query) => {
-    server.node.scan = scan;
+  const open = vi.spyOn(server.admission, 'open');
+  onRequest = async () => {
     aborted.abort();
-    await until(() => query.signal!.aborted);
-    return scan(query);
+    await until(() => open.mock.results[0].value.isClosed);
   };
   await expect(send('/kv/?prefix=a', { signal: aborted.signal })).rejects.toThrow();
-  await expect.poll(count).toBe(KEYS - 256);
-  expect(server.node.scans.filter(({ forDelete }) => forDelete)).toHaveLength(1);
+  await until(() => open.mock.results[0].value.isClosed);
+  expect(await send('/kv/?prefix=b')).toEqual({ status: 200, deleted: 200 });
+  expect(ranges.map(({ prefix }) => prefix[0])).toEqual([97, 98, 98]);
 });

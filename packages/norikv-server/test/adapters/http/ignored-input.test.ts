@@ -45,7 +45,9 @@ test.each(ROUTES)(
   async ({ method, path, parameters }) => {
     expect(await send(method, `${path}?unheard_of=1`)).toMatch(/^400 .*Unknown parameter/);
     for (const { name, schema } of parameters.filter((each) => each.in === 'query')) {
-      if (!MAY_BE_EMPTY.includes(name)) expect(await send(method, `${path}?${name}=`), name).toMatch(/^400 /);
+      const isFirstPage = name === 'cursor' && path === '/kv/';
+      if (!MAY_BE_EMPTY.includes(name) && !isFirstPage)
+        expect(await send(method, `${path}?${name}=`), name).toMatch(/^400 /);
       if (schema.type !== 'array') expect(await send(method, `${path}?${name}=1&${name}=2`)).toMatch(/^400 .*twice/);
     }
   },

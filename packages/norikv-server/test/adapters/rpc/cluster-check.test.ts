@@ -103,7 +103,7 @@ test('a page can read the ID from the response to a call that has the header', a
     expect([response.status, response.headers.get(CLUSTER_ID_HEADER)]).toEqual([status, OWN]);
     expect(response.headers.get('access-control-expose-headers')).toContain(CLUSTER_ID_HEADER);
     expect(response.headers.get('access-control-expose-headers')).toContain('norikv-revision');
-    expect(response.headers.get('norikv-revision')).toBe('4');
+    expect(response.headers.get('norikv-revision')).toBe('5');
   }
   expect((await get({ authorization })).headers.get(CLUSTER_ID_HEADER)).toBeNull();
 });

@@ -56,7 +56,8 @@ test('return their page, alongside other rows', async () => {
 });
 
 test('decode every field of the schema as protobuf-es does', async () => {
-  const fields = ScanRequestSchema.fields.map(({ localName, scalar }) => {
+  const fields = ScanRequestSchema.fields.map(({ localName, scalar, fieldKind }) => {
+    if (fieldKind === 'list') return [localName, fc.array(fc.uint8Array())];
     return [
       localName,
       scalar === ScalarType.BYTES ? fc.uint8Array() : scalar === ScalarType.BOOL ? fc.boolean() : fc.nat(),

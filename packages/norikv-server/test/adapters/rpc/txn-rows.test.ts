@@ -7,9 +7,9 @@ import {
   ErrorCode,
   encodeTxnRequest,
   Kv,
-  LATEST_REVISION,
   Meta,
   OPERATION_KIND,
+  PROTOCOL_REVISION,
   type TxnFields,
 } from 'norikv-protocol';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
@@ -141,6 +141,6 @@ describe.each([
 
   test('the cluster map has the protocol revision', async () => {
     const views = createClient(Meta, transport()).watchCluster({})[Symbol.asyncIterator]();
-    expect((await views.next()).value.view.protocolRevision).toBe(LATEST_REVISION);
+    expect((await views.next()).value.view.protocolRevision).toBe(PROTOCOL_REVISION);
   });
 });

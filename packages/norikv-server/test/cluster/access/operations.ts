@@ -1,6 +1,6 @@
 // The specification of access control: for each RPC method and HTTP route, sample requests and who may make them.
 import { create, toBinary } from '@bufbuild/protobuf';
-import { OPERATION_KIND, ScanRequestSchema, TxnRequestSchema, ViewKind } from 'norikv-protocol';
+import { GetMany, OPERATION_KIND, ScanRequestSchema, TxnRequestSchema, ViewKind } from 'norikv-protocol';
 
 /** `stranger` may write another prefix than `shop:`, and `viewer` has no grants. */
 const USERS = ['viewer', 'stranger', 'reader', 'writer', 'admin', 'root'] as const;
@@ -94,6 +94,9 @@ export const RPC_SAMPLES: Readonly<Record<string, readonly Sample<object>[]>> = 
   'norikv.v1.Kv/Txn': [
     { name: 'read', allowed: 'read', request: (key) => ({ reads: [utf8(key)] }) },
     { name: 'write', allowed: 'write', writes: true, request: putTxn },
+    { name: 'many reads', allowed: 'read', request: (key) => ({ reads: [utf8(key)], getMany: GetMany.LAST }) },
+    { name: 'range delete', allowed: 'write', request: (key) => ({ deleteRange: { prefix: utf8(key) } }) },
+    { name: 'wide range delete', allowed: 'admin', request: () => ({ deleteRange: { prefix: utf8('shop') } }) },
     { name: 'first read', allowed: 'read', request: (key) => ({ reads: [utf8(key)], openView: ViewKind.TRANSACTION }) },
     {
       name: 'wide range',

@@ -491,6 +491,21 @@ describe('who did it', () => {
     expect(JSON.stringify(lines)).not.toContain('secret');
   });
 
+  test('every step of a range delete needs a write grant for the range, and the first is logged', async () => {
+    const { callerOf, shop, lines, node } = setUp('require');
+    node.txn = async () => ({ ok: true, reads: [], writes: [] });
+    const send = (prefix, step?) => {
+      const deleteRange = { prefix: Buffer.from(prefix), startExclusive: false, endInclusive: false, step };
+      return transact(callerOf(shop).forwarder, {}, { txn: { checks: [], reads: [], writes: [], deleteRange } });
+    };
+    await send('shop:');
+    await send('shop:', Uint8Array.of(1));
+    expect(lines).toMatchObject([{ operation: 'delete prefix', prefixBytes: 5 }]);
+    for (const step of [undefined, Uint8Array.of(1)]) {
+      for (const prefix of ['shared:', 'shop']) await expect(send(prefix, step)).rejects.toThrow('may not delete');
+    }
+  });
+
   test("a continuous backup's calls are counted, and hide no backup on another connection", async () => {
     const [clock, info] = [new VirtualClock(), vi.fn()];
     const audit = new AuditLog(clock, { info }, new RecordingMeter());

@@ -5,7 +5,7 @@ import type { RetryBudget } from './common/retry.js';
 import { describeChannels } from './diagnostics.js';
 import type { Operation } from './operation.js';
 import type { ResolvedOptions } from './options.js';
-import { ClusterMap, ReplacedClusterError } from './routing/cluster-map.js';
+import { ClusterMap, OutdatedNodeError } from './routing/cluster-map.js';
 import { Failover, type Resender } from './routing/failover.js';
 import { Routes } from './routing/routes.js';
 import {
@@ -93,7 +93,10 @@ export class ClusterLink implements ChannelListener {
     routes.openEndpoints();
     const hasGivenUp = (): boolean =>
       this.#host.now() >= connectRetryMs && routes.all().every(({ failures }) => failures >= CONNECT_FAILURES_MAX);
-    await this.until(() => routes.isConnected || this.blockingError !== undefined || hasGivenUp(), timeoutMs);
+    // An outdated node may respond before one that can serve.
+    const isBlocked = (error = this.blockingError): boolean =>
+      error instanceof OutdatedNodeError ? routes.all().every(({ lastError }) => lastError) : error !== undefined;
+    await this.until(() => routes.isConnected || isBlocked() || hasGivenUp(), timeoutMs);
     if (this.map.view === undefined) {
       throw this.blockingError ?? unreachable(routes.all(), Math.round(this.#host.now()), this.#options.clock.now());
     }
@@ -193,8 +196,8 @@ export class ClusterLink implements ChannelListener {
   #skipForeign(channel: Channel, error: NoriError): void {
     const { message } = error;
     if (!this.#isStarted) {
-      // Applications must be able to start while nodes of the cluster that a restore has replaced still run.
-      if (!(error instanceof ReplacedClusterError)) this.#conflict ??= error;
+      // Applications must be able to start during an upgrade, and while nodes that a restore has replaced still run.
+      if (!(error instanceof OutdatedNodeError)) this.#conflict ??= error;
     } else if (!this.#foreign.has(channel.address)) {
       this.#foreign.add(channel.address);
       warn(`NoriKV: ${message}. The client sends nothing to that node`);

@@ -121,7 +121,9 @@ export const ONE_CLUSTER: readonly Scenario[] = [
         code: 'CLUSTER_MISMATCH',
         message: expect.stringMatching(/protocol revision 4, and this client needs 5. Upgrade the nodes first/),
       });
-      for (const client of [db, await fixture.connect([follower!.address])]) await expectServed(fixture, client);
+      await expectServed(fixture, db);
+      for (const endpoints of [cluster.endpoints, [follower!.address]])
+        await expectServed(fixture, await fixture.connect(endpoints));
       expect(cluster.attempts.filter(({ node }) => node === leader).map(({ key }) => key)).toEqual([]);
     },
   },

@@ -47,8 +47,8 @@ interface Leader {
   readonly replaces?: string;
 }
 
-/** The `CLUSTER_MISMATCH` of a node whose cluster the client's own has succeeded. */
-export class ReplacedClusterError extends NoriError {}
+/** The `CLUSTER_MISMATCH` of a node of an earlier release, or of a cluster that the client's own has succeeded. */
+export class OutdatedNodeError extends NoriError {}
 
 interface Replicas {
   readonly all: readonly string[];
@@ -273,7 +273,7 @@ export class ClusterMap {
   #verify(message: ViewMessage, address: string): void {
     const mismatch = (what: string) => new NoriError('CLUSTER_MISMATCH', `The node at ${address} ${what}`);
     const problem = oldNodeProblem(message.protocolRevision);
-    if (problem !== undefined) throw mismatch(problem);
+    if (problem !== undefined) throw new OutdatedNodeError('CLUSTER_MISMATCH', `The node at ${address} ${problem}`);
     if (message.keyHash !== KEY_HASH_NAME) {
       throw mismatch(
         `uses the key hash ${JSON.stringify(message.keyHash)}; this client supports only ${KEY_HASH_NAME}`,
@@ -290,7 +290,7 @@ export class ClusterMap {
     if (expected !== undefined && id !== expected && !isSuccessorClusterId(id, expected)) {
       const found = `The node at ${address} belongs to cluster ${id}`;
       throw isSuccessorClusterId(expected, id)
-        ? new ReplacedClusterError(
+        ? new OutdatedNodeError(
             'CLUSTER_MISMATCH',
             `${found}, which the restored cluster ${expected} has replaced; stop that node`,
           )

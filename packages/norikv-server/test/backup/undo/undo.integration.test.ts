@@ -276,7 +276,9 @@ describe('range deletes', () => {
   beforeAll(async () => {
     const all = [...TENANTS, 'resumed:', 'small:'].flatMap((prefix) => keysOf(prefix, 20));
     await Promise.all([...all, ...keysOf('large:', 1100)].map((key) => good.put(key, 'old')));
+    await good.put('running:k', 'old');
     await backUp('ranges');
+    await bad.put('running:k', 'bad');
     for (const prefix of [...TENANTS, 'resumed:']) await Promise.all(keysOf(prefix, 10).map((key) => bad.delete(key)));
     for (const prefix of ['small:', 'large:']) await bad.deletePrefix(prefix);
     await backUp('ranges');
@@ -293,6 +295,15 @@ describe('range deletes', () => {
     await expect((await planOf('ranges', 'resumed:')).apply(interruptAfter(0))).rejects.toThrow('lost');
     await good.deletePrefix('resumed:');
     expect(await (await planOf('ranges', 'resumed:')).apply()).toMatchObject({ restore: 0, changed: 10 });
+  });
+
+  test('an undo does not hide a key from a delete that has already read its version (rule 26)', async () => {
+    const range = { prefix: new TextEncoder().encode('running:'), startExclusive: false, endInclusive: false };
+    const send = (step) => good.sendTxn({ checks: [], reads: [], writes: [], deleteRange: { ...range, step } });
+    const { apply } = await planOf('ranges', 'running:');
+    const { nextStep } = await send(undefined);
+    expect(await apply()).toMatchObject({ restore: 0, left: ['running:k'] });
+    expect(await send(nextStep)).toMatchObject({ deleted: 1 });
   });
 
   test.each([

@@ -94,7 +94,7 @@ describe('a pipeline stream', () => {
     const clientId = new Uint8Array(16).fill(0xab);
     client.send({
       kinds: kinds(GET, PUT, DELETE, PUT, PUT, GET),
-      keys: ['a', 'b', 'c', 'd', 'e', 'f'].map(utf8),
+      keys: ['a', 'b', 'c', '{t}d', '{t}e', 'f'].map(utf8),
       values: [utf8('1'), utf8('2'), utf8('3')],
       consistencies: new Uint8Array([2, 3]),
       clientId,
@@ -127,8 +127,8 @@ describe('a pipeline stream', () => {
     expect(group).toMatchObject({
       identity: { sequence: 7, ageMs: 2 },
       operations: [
-        { kind: 'put', key: utf8('d'), value: utf8('2'), ttlMs: 60_000 },
-        { kind: 'put', key: utf8('e'), value: utf8('3'), ttlMs: 0 },
+        { kind: 'put', key: utf8('{t}d'), value: utf8('2'), ttlMs: 60_000 },
+        { kind: 'put', key: utf8('{t}e'), value: utf8('3'), ttlMs: 0 },
       ],
     });
   });

@@ -49,11 +49,11 @@ export type Simulator = 'core' | 'multi' | 'world';
 const WORKERS: Readonly<Record<Simulator, string>> = {
   core: 'seeds-worker.ts',
   multi: 'multi-seeds-worker.ts',
-  world: '../../../norikv-server/test/simulation/seeds-worker.ts',
+  world: '../../../norikv-server/test/simulation/runner/seeds-worker.ts',
 };
 
 /** The timers of the cluster simulation's client. */
-const VIRTUAL_TIME = join(WORKSPACE, 'packages/norikv-server/test/simulation/virtual-time.ts');
+const VIRTUAL_TIME = join(WORKSPACE, 'packages/norikv-server/test/simulation/cluster/virtual-time.ts');
 /** Some of the server's dependencies are CommonJS. */
 const REQUIRE =
   "import { createRequire as makeRequire } from 'node:module'; const require = makeRequire(import.meta.url);";

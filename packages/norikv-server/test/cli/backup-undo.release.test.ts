@@ -368,7 +368,7 @@ test.each([false, true])(
       const refusal = await run(undo, 1);
       expect(refusal).toMatch(/gap between b2 and b3.*ARCHIVE_GAP: .*1 of the keys.*Nothing was changed/s);
       expect(await run(`${undo} --allow-gaps`, 2)).toContain('unknown option');
-    const [since] = /--since \S+Z/.exec(refusal)!;
+      const [since] = /--since \S+Z/.exec(refusal)!;
       expect(await run(undo.replace('--since b1', since))).toContain('OK 2 restored, 1 removed');
       await importAsAdvised(refusal);
     } else {

@@ -26,7 +26,7 @@ export const LATEST = RELEASES.at(-1)!;
 export const BASE = RELEASES.find(({ version }) => version === BASE_RELEASE)!;
 
 const ROOT = fileURLToPath(new URL('../../../../', import.meta.url));
-const VIRTUAL_TIME = fileURLToPath(new URL('../simulation/virtual-time.ts', import.meta.url));
+const VIRTUAL_TIME = fileURLToPath(new URL('../simulation/cluster/virtual-time.ts', import.meta.url));
 /** Here the builds find their third-party packages, because the root package depends on all that any package needs. */
 const CACHE = join(ROOT, 'node_modules/.cache/norikv-released');
 

@@ -1,8 +1,8 @@
 // The main profiles that seeds.integration.test.ts leaves out. The long form runs all of them.
 import { availableParallelism } from 'node:os';
 import { IS_LONG } from 'nori-testkit';
-import { CI_RUNS, RELEASE_RUNS } from './fixed-runs.js';
-import { testRuns } from './test-seeds.js';
+import { CI_RUNS, RELEASE_RUNS } from './runner/fixed-runs.js';
+import { testRuns } from './runner/test-seeds.js';
 
 const runs = IS_LONG ? [...RELEASE_RUNS, ...CI_RUNS] : CI_RUNS;
 

@@ -1,8 +1,8 @@
 // The cluster simulation: real nodes and the real client in virtual time. README.md lists the environment variables.
 import { availableParallelism } from 'node:os';
-import { QUICK_RUNS } from './fixed-runs.js';
-import { profilesMatching, runsInTurn } from './runs.js';
-import { testRuns } from './test-seeds.js';
+import { QUICK_RUNS } from './runner/fixed-runs.js';
+import { profilesMatching, runsInTurn } from './runner/runs.js';
+import { testRuns } from './runner/test-seeds.js';
 
 const { NORI_SEED, NORI_WORLD_SEEDS, NORI_WORLD_PROFILE } = process.env;
 

@@ -2,7 +2,7 @@
 import { afterEach, describe, expect, test } from 'vitest';
 import { stopObstacles } from '../../src/core/monitoring/stop-safety.js';
 import { PEER_METHOD } from '../../src/ports/peer-calls.js';
-import { keepLeading } from '../simulation/broken-link.js';
+import { keepLeading } from '../simulation/features/watch/broken-link.js';
 import { isReady, VirtualCluster } from './virtual-cluster.js';
 import { put, write } from './watcher.js';
 

@@ -19,8 +19,8 @@ import { silentLogger } from '../../src/ports/logger.js';
 import type { ClusterWatch } from '../../src/ports/monitoring.js';
 import type { NodeUsers } from '../../src/ports/users.js';
 import type { StartedParts } from '../../src/wiring/services.js';
-import { type GossipEndpoints, startGossip } from '../simulation/gossip.js';
-import { NodeClock } from '../simulation/node-clock.js';
+import { type GossipEndpoints, startGossip } from '../simulation/cluster/gossip.js';
+import { NodeClock } from '../simulation/cluster/node-clock.js';
 
 const GOSSIP_PORT = 7946;
 const HEALTH_INTERVAL_MS = 500;

@@ -5,7 +5,7 @@ import { META_GROUP } from '../../src/domain/cluster/groups.js';
 import { NodeError } from '../../src/domain/node-error.js';
 import { PEER_METHOD } from '../../src/ports/peer-calls.js';
 import { add } from '../domain/users/samples.js';
-import { keepLeading } from '../simulation/broken-link.js';
+import { keepLeading } from '../simulation/features/watch/broken-link.js';
 import { VirtualCluster } from './virtual-cluster.js';
 import { keyLedBy, put, syncedWatcher, type Watcher, write } from './watcher.js';
 

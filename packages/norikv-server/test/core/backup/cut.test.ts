@@ -12,7 +12,7 @@ import { type CutStep, decodeCutStep } from '../../../src/domain/peer-calls/cut-
 import { UserTable } from '../../../src/domain/users/user-table.js';
 import type { Cut } from '../../../src/ports/backup.js';
 import type { PeerCalls } from '../../../src/ports/peer-calls.js';
-import { NodeClock } from '../../simulation/node-clock.js';
+import { NodeClock } from '../../simulation/cluster/node-clock.js';
 import { locatorOf } from '../fixture.js';
 import { localTime } from '../local-time.js';
 import { StoreCluster } from '../store-cluster.js';

@@ -1,0 +1,38 @@
+// The code that simulated nodes and clients run: this build, or that of the base release.
+import { pathToFileURL } from 'node:url';
+import { TcpTransport } from 'nori-raft/tcp-transport';
+import { Dispatcher } from '../../../../norikv-client/src/dispatcher.js';
+import { NoriClient } from '../../../../norikv-client/src/index.js';
+import { resolveOptions } from '../../../../norikv-client/src/options.js';
+import { Readiness } from '../../../src/adapters/requests/readiness.js';
+import { ClientPort } from '../../../src/adapters/rpc/client-port.js';
+import { RequestMetrics } from '../../../src/adapters/telemetry/request-metrics.js';
+import { startNodeOn } from '../../../src/node.js';
+import { createAccess } from '../../../src/wiring/listeners.js';
+import { recordAppliesOf } from './applied-log.js';
+import { useClock } from './virtual-time.js';
+
+const current = {
+  startNodeOn,
+  ClientPort,
+  Readiness,
+  RequestMetrics,
+  createAccess,
+  TcpTransport,
+  Dispatcher,
+  NoriClient,
+  resolveOptions,
+  useClock,
+};
+
+/** The released build has none of the simulation's patches. */
+export const BUILDS: { current: typeof current; released?: typeof current } = { current };
+
+/** @param file from `buildReleasedNode` */
+export const loadReleased = async (file: string): Promise<void> => {
+  if (BUILDS.released !== undefined) return;
+  const url = pathToFileURL(file);
+  const released = { ...(await import(url.href)), ...(await import(new URL('simulated-client.js', url).href)) };
+  recordAppliesOf(released.GroupStateMachine);
+  BUILDS.released = released;
+};

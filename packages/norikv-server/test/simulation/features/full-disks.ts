@@ -1,0 +1,39 @@
+import type { Rng } from 'nori-testkit';
+import type { Simulation } from '../runner/simulation.js';
+import { SPREAD } from './transactions/txn-invariants.js';
+
+/** A node creates its ballast a second after it starts, or has space again. */
+const BALLAST_MS = 2000;
+/** An election among replicas that all avoid leading takes several timeouts. */
+const READS_WITHIN_MS = 20_000;
+
+/** Some or all disks fill up, and a node may lose power. Every key must be readable while the disks are still full. */
+export const disksFilled = async (sim: Simulation, rng: Rng): Promise<void> => {
+  await sim.pause(BALLAST_MS);
+  const full = rng.shuffle(sim.nodes).slice(rng.int(3));
+  for (const node of full) node.harmedAtMs = Number.POSITIVE_INFINITY;
+  for (const { nodeId, disk } of full) {
+    sim.log(`the disk of ${nodeId} is full`);
+    disk.capacityBytes = Number.MAX_SAFE_INTEGER;
+    disk.capacityBytes -= await disk.freeBytes('/');
+    await sim.pause(rng.int(1000));
+  }
+  await sim.pause(rng.range(500, 3000));
+  if (rng.chance(0.5)) {
+    const node = rng.pick(sim.nodes);
+    sim.log(`${node.nodeId} loses power`);
+    node.kill(true);
+    await sim.restart(node);
+  }
+  const untilMs = sim.clock.monotonic() + READS_WITHIN_MS;
+  const caller = sim.newCaller('forwarded');
+  for (const key of [...SPREAD.banks, ...sim.families].flat()) {
+    while (!['value', 'absent'].includes((await caller.send({ kind: 'get', key, consistency: 'linearizable' })).kind)) {
+      if (sim.clock.monotonic() > untilMs) throw new Error(`${key} is unreadable while disks are full`);
+      await sim.pause(200);
+    }
+  }
+  sim.log('the disks have space again');
+  for (const { disk } of full) disk.capacityBytes = Number.POSITIVE_INFINITY;
+  await sim.pause(BALLAST_MS);
+};

@@ -1,0 +1,184 @@
+// Scan workloads and their oracles: paged scans are complete and ordered, and a page shows an atomic batch whole.
+import type { Rng } from 'nori-testkit';
+import type { ReadConsistency } from '../../../../src/ports/kv.js';
+import type { Caller } from '../../clients/caller.js';
+import type { ScanOutput } from '../../clients/requesters.js';
+import type { Simulation } from '../../runner/simulation.js';
+
+const CONSISTENCIES: readonly ReadConsistency[] = ['stale_ok', 'lease', 'linearizable'];
+export const SCAN_OUTPUTS: readonly ScanOutput[] = ['entries', 'keys', 'count'];
+const FIXED_PREFIX = 'fixed ';
+const FIXED_KEYS = 36;
+const LARGE_BYTES = 200 * 1024;
+/** More pages than this mean that the scan makes no progress. */
+const PAGES_MAX = 1000;
+
+interface Paging {
+  readonly prefix: string;
+  readonly consistency: ReadConsistency;
+  readonly reverse: boolean;
+  readonly output: ScanOutput;
+  /** 0: the node's choice. */
+  readonly limit: number;
+}
+
+/** A key and the virtual time at which its page was requested. */
+interface Seen {
+  readonly key: string;
+  readonly value: string;
+  readonly callAt: number;
+  readonly returnAt: number;
+}
+
+/** A count has no entries. */
+interface Scanned {
+  readonly seen: readonly Seen[];
+  readonly count: number;
+}
+
+const drawOutput = (rng: Rng): ScanOutput => (rng.chance(0.4) ? 'entries' : rng.pick(SCAN_OUTPUTS));
+
+export const describeScan = ({ prefix, consistency, reverse, output, limit }: Paging): string =>
+  `The ${reverse ? 'reverse' : 'forward'} ${consistency} scan for the ${output} of "${prefix}" with limit ${limit}`;
+
+/** Follows the tokens to the end, each page through any node. Undefined: a page could not be read. */
+export const scanAll = async (sim: Simulation, caller: Caller, paging: Paging): Promise<Scanned | undefined> => {
+  const seen: Seen[] = [];
+  let count = 0;
+  let token: Uint8Array = new Uint8Array(0);
+  for (let pages = 0; pages < PAGES_MAX; pages++) {
+    const callAt = caller.nowMs();
+    const page = await caller.send({ kind: 'scan', key: paging.prefix, ...paging, token });
+    if (page.kind !== 'page') return undefined;
+    const size = paging.output === 'count' ? page.count : page.entries.length;
+    if (size === undefined) throw new Error(`${describeScan(paging)} returned no count`);
+    if (paging.limit > 0 && size > paging.limit) throw new Error(`${describeScan(paging)} exceeded its limit`);
+    count += size;
+    for (const { key, value } of page.entries) {
+      if (paging.output === 'count' || (paging.output === 'keys' && value !== '')) {
+        throw new Error(`${describeScan(paging)} returned the entry of ${key}`);
+      }
+      const last = seen.at(-1)?.key;
+      if (last !== undefined && (paging.reverse ? key >= last : key <= last)) {
+        throw new Error(`${describeScan(paging)} returned ${key} after ${last}`);
+      }
+      seen.push({ key, value, callAt, returnAt: caller.nowMs() });
+    }
+    token = page.nextToken;
+    if (token.length === 0) return { seen, count };
+    if (sim.isOver) return undefined;
+  }
+  throw new Error(`${describeScan(paging)} did not end after ${PAGES_MAX} pages`);
+};
+
+/**
+ * Writes keys that never change again, with deleted and expiring keys between them. They are in the tables of all
+ * replicas afterwards, so even a stale scan must return every one.
+ */
+export const writeFixedKeys = async (sim: Simulation, rng: Rng): Promise<ReadonlyMap<string, string>> => {
+  const fixed = new Map<string, string>();
+  const writes = Array.from({ length: FIXED_KEYS }, async (_, i) => {
+    const caller = sim.newCaller('forwarded');
+    const key = `${FIXED_PREFIX}${String(i).padStart(2, '0')}`;
+    const isLarge = sim.profile.hasLargeValues === true && rng.chance(0.3);
+    const value = `${i}${'.'.repeat(rng.int(isLarge ? LARGE_BYTES : rng.pick([10, 10, 4000])))}`;
+    fixed.set(key, value);
+    await caller.sendUntilDone({ kind: 'put', key, value });
+    if (rng.chance(0.5)) return;
+    await caller.sendUntilDone({ kind: 'put', key: `${key}+`, value: '', ttlMs: rng.range(1, 5000) });
+    if (rng.chance(0.4)) await caller.sendUntilDone({ kind: 'delete', key: `${key}+` });
+  });
+  await Promise.all(writes);
+  await sim.converge([...fixed.keys()]);
+  await Promise.all(sim.nodes.map((node) => node.flush()));
+  return fixed;
+};
+
+/** @throws Error unless the scan returns exactly the fixed keys */
+export const scanFixedKeys = async (
+  sim: Simulation,
+  caller: Caller,
+  rng: Rng,
+  fixed: ReadonlyMap<string, string>,
+): Promise<void> => {
+  const paging = {
+    prefix: rng.chance(0.7) ? `${FIXED_PREFIX}${rng.int(3)}` : FIXED_PREFIX,
+    // Several nodes may serve one group in a stale scan, and short pages end at many places.
+    consistency: rng.chance(0.5) ? 'stale_ok' : rng.pick(CONSISTENCIES),
+    reverse: rng.chance(0.5),
+    limit: rng.pick([1, 1, 1, 1, 2, 3, 7, 200]),
+    output: drawOutput(rng),
+  };
+  const scanned = await scanAll(sim, caller, paging);
+  if (scanned === undefined) return;
+  const { seen, count } = scanned;
+  const expected = [...fixed].filter(([key]) => key.startsWith(paging.prefix));
+  if (paging.output === 'count') {
+    // An expiring key may follow each fixed one. prefixes.ts checks exact counts.
+    if (count >= expected.length && count <= 2 * expected.length) return;
+    throw new Error(`${describeScan(paging)} returned ${count} for ${expected.length} fixed keys`);
+  }
+  const found = new Map(seen.map(({ key, value }) => [key, value]));
+  for (const [key, value] of expected) {
+    if (found.get(key) === (paging.output === 'keys' ? '' : value)) continue;
+    throw new Error(`${describeScan(paging)} ${found.has(key) ? 'returned a wrong value for' : 'skipped'} ${key}`);
+  }
+  const stray = seen.find(({ key }) => !key.startsWith(paging.prefix) || !fixed.has(key.replace(/\+$/, '')));
+  if (stray !== undefined) throw new Error(`${describeScan(paging)} returned ${stray.key}`);
+};
+
+/** Scans keys that are being written, and adds each one, present or absent, to the history as a read. */
+export const scanLiveKeys = async (sim: Simulation, caller: Caller, rng: Rng): Promise<void> => {
+  const output = drawOutput(rng);
+  const paging = {
+    // A count says which keys exist only if its prefix has a single one.
+    prefix: rng.pick(output === 'count' ? sim.families[rng.int(2)]! : ['{s', '{s0}', '{s1}']),
+    output,
+    consistency: rng.pick(['lease', 'linearizable'] as const),
+    reverse: rng.chance(0.5),
+    limit: rng.pick([3, 20, 200]),
+  };
+  const callAt = caller.nowMs();
+  const scanned = await scanAll(sim, caller, paging);
+  if (scanned === undefined) return;
+  const { seen, count } = scanned;
+  if (output === 'count' && count > 1) throw new Error(`${describeScan(paging)} returned ${count}`);
+  sim.count(`${output} in the history`);
+  const found = new Map(seen.map((entry) => [entry.key, entry]));
+  for (const key of sim.families.flat()) {
+    if (!key.startsWith(paging.prefix)) continue;
+    // Tokens are opaque, so an absent key is attributed to the whole scan rather than to one page.
+    const entry = found.get(key);
+    const interval = [entry?.callAt ?? callAt, entry?.returnAt ?? caller.nowMs()] as const;
+    const isPresent = output === 'count' ? count > 0 : entry !== undefined;
+    if (isPresent && output !== 'entries') caller.recordPresence(key, ...interval);
+    else caller.recordRead(key, entry?.value, ...interval);
+  }
+};
+
+/**
+ * Replaces a lease and its two companions in one batch, at about the time when the previous lease expires, and scans
+ * their hash tag concurrently. @throws Error when a page mixes two batches
+ */
+export const scanDuringBatch = async (sim: Simulation, caller: Caller, rng: Rng, round: number): Promise<void> => {
+  const prefix = `{batch ${caller.name}}`;
+  const ttlMs = rng.range(20, 300);
+  const value = `round ${round}`;
+  const puts = [
+    { key: `${prefix}holder`, value },
+    { key: `${prefix}lease`, value, ttlMs },
+    { key: `${prefix}owner`, value },
+  ];
+  const scan = async (): Promise<void> => {
+    const consistency = rng.pick(CONSISTENCIES);
+    const paging: Paging = { prefix, consistency, reverse: rng.chance(0.5), output: 'entries', limit: 10 };
+    await sim.pause(rng.next() * 5);
+    const page = await caller.send({ kind: 'scan', key: prefix, ...paging, token: new Uint8Array(0) });
+    if (page.kind !== 'page' || page.nextToken.length > 0 || page.entries.length === 0) return;
+    const companions = page.entries.filter(({ key }) => key !== `${prefix}lease`);
+    if (companions.length === 2 && new Set(page.entries.map((entry) => entry.value)).size === 1) return;
+    throw new Error(`${describeScan(paging)} returned part of a batch: ${JSON.stringify(page.entries)}`);
+  };
+  await Promise.all([caller.send({ kind: 'batch', key: prefix, puts }), scan(), scan()]);
+  await sim.pause(ttlMs + rng.range(-10, 200));
+};

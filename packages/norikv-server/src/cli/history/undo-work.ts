@@ -131,7 +131,7 @@ export class UndoWork {
   #adopt(plan: UndoPlan): void {
     this.plan = plan;
     if (plan.restoresExpiry && this.#setting.expiryRefusal !== undefined) throw this.#setting.expiryRefusal;
-    const refusal = plan.absentFromMs < Number.POSITIVE_INFINITY ? this.cluster.followDeletes() : undefined;
+    const refusal = this.cluster.followDeletes();
     if (refusal !== undefined && plan.absentFromMs <= this.#setting.scratch.environment.clock.now()) throw refusal;
   }
 

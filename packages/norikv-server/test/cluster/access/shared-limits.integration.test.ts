@@ -187,6 +187,7 @@ const UNRESERVED = {
   waitingChangeBytes: 'reads are only paced',
   evictedOutcomeBytes: 'only retries read it',
   dueKeyBytes: 'the storage has the other keys',
+  rangeDeleteKeys: 'it is the size of one transaction',
   readSetBytes: 'the oldest runs repeat',
   overlayBytes: 'the oldest snapshot ends',
 };

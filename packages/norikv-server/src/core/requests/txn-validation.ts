@@ -7,6 +7,7 @@ import { withPresenceChecks } from '../../domain/kv/keep-ttl.js';
 import {
   claimOf,
   hasAbsoluteExpiry,
+  isCheckedDelete,
   keepsTtl,
   type Txn,
   type TxnCheck,
@@ -87,10 +88,8 @@ const lockProblem = (txn: Txn): NodeError | undefined => {
   return invalid(`lock.waiter has ${waiter.length} bytes; it must have ${WAITER_BYTES}.`);
 };
 
-/** Whether each check is that of the delete at its position, as in a step of a range delete. */
-const checksOnlyItsDeletes = ({ checks, writes }: Txn): boolean =>
-  checks.length === writes.length &&
-  writes.every(({ kind, key }, at) => kind === 'delete' && keyText(key) === keyText(checks[at]!.key));
+const checksOnlyItsDeletes = (txn: Txn): boolean =>
+  txn.checks.length === txn.writes.length && txn.writes.every((_, at) => isCheckedDelete(txn, at));
 
 /** Returns an `INVALID_ARGUMENT` error, or undefined if the transaction is valid. */
 export const txnProblem = (txn: Txn): NodeError | undefined => {

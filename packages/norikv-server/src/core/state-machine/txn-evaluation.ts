@@ -3,6 +3,7 @@
 import { LIMITS } from 'norikv-protocol';
 import { isInt64, parseCounter } from '../../domain/kv/counter.js';
 import {
+  isCheckedDelete,
   type Txn,
   type TxnCheck,
   type TxnError,
@@ -97,6 +98,11 @@ export const evaluateTxn = (txn: Txn, state: TxnState): TxnVerdict => {
   const writes = new Array<TxnWriteResult>(txn.writes.length);
   let writtenBytes: number | undefined;
   for (let i = 0; i < writes.length; i++) {
+    // The check has shown whether the key exists, which saves a lookup.
+    if (isCheckedDelete(txn, i)) {
+      writes[i] = { version: state.version, deleted: txn.checks[i]!.kind !== 'absent', value: 0n, expiresAtMs: 0 };
+      continue;
+    }
     const write = effectiveWrite(txn.writes[i]!, state.timeMs);
     const current = write.kind === 'put' && !write.keepTtl ? undefined : state.get(write.key);
     const result = evaluateWrite(write, current, state);

@@ -171,10 +171,21 @@ export const readOnlyKeysOf = ({ checks, reads, writes }: Txn): ReadonlySet<stri
   return keys.size === 0 ? undefined : keys;
 };
 
+/** Whether a write is a delete whose key has the check at the same position, as in a step of a range delete. */
+export const isCheckedDelete = ({ checks, writes }: Txn, at: number): boolean => {
+  const { kind, key } = writes[at]!;
+  const checked = checks[at]?.key;
+  if (kind !== 'delete' || checked?.length !== key.length) return false;
+  for (let i = 0; i < key.length; i++) if (key[i] !== checked[i]) return false;
+  return true;
+};
+
 /** Calls `visit` for each key that the evaluation may look up, in its order, and says whether it needs the value. */
 export const forEachLookup = (txn: Txn, visit: (key: Uint8Array, needsValue: boolean) => void): void => {
   for (const { key } of txn.checks) visit(key, false);
-  for (const write of txn.writes) {
+  for (let at = 0; at < txn.writes.length; at++) {
+    const write = txn.writes[at]!;
+    if (isCheckedDelete(txn, at)) continue;
     if (write.kind !== 'put') visit(write.key, write.kind !== 'delete');
     else if (write.keepTtl || write.expiresAtMs !== undefined) visit(write.key, false);
   }

@@ -1,4 +1,4 @@
-// `nori-io/memory`: an in-memory file system for tests that simulates power failures.
+// `nori-io/memory`: an in-memory file system, which can simulate power failures for tests.
 export type { Fault, FaultRule } from './memory/faults.js';
 export { KeyStreamRecorder } from './memory/key-stream-recorder.js';
 export { MemoryFileSystem, type MemoryFileSystemOptions, type MemoryStats } from './memory/memory-file-system.js';

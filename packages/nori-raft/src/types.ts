@@ -119,8 +119,8 @@ export interface Message {
   readonly rejectHint: number;
   readonly snapshot: Snapshot | undefined;
   /**
-   * The round number of a heartbeat or its response, the token of a read index request or its response, or the rank of
-   * a pre-vote's sender.
+   * The round number of a heartbeat or its response, the token of a read index request or its response, the rank of a
+   * pre-vote's sender, or the unfitness that the sender of a `timeout-now` states.
    */
   readonly context: number;
   /**

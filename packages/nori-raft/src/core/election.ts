@@ -29,10 +29,15 @@ function isUnwilling(r: Replica, transfer: number): boolean {
   const { candidacy } = r;
   if (candidacy?.refusesElections) return true;
   if (candidacy === undefined || r.isSoleVoter) return false;
-  if (transfer !== 0) return candidacy.declinesTransfers;
+  if (transfer !== 0) return false;
   // Before the first timeout, only the driver requests a campaign, to start a new group. The other nodes may not create
   // their replicas until then.
   return candidacy.avoidsElections && r.leaderlessTimeouts > 0 && r.leaderlessTimeouts < LAST_RESORT_TIMEOUTS;
+}
+
+/** @param stated the unfitness of the leader, or 0 */
+export function declinesTransfer({ candidacy, isSoleVoter }: Replica, stated: number): boolean {
+  return candidacy?.declinesTransfers === true && !isSoleVoter && (candidacy.unfitness ?? stated) >= stated;
 }
 
 /** Starts a pre-vote or an election. */

@@ -3,7 +3,7 @@
 import { mustAscend, mustHold } from 'nori-observe/invariants';
 import { withLast } from '../short-list.js';
 import type { ConfState, DropReason, Message, Snapshot } from '../types.js';
-import { campaign } from './election.js';
+import { campaign, declinesTransfer } from './election.js';
 import { blankMessage } from './message.js';
 import { restoreConfig } from './reconfigure.js';
 import type { Replica } from './replica.js';
@@ -25,9 +25,9 @@ export function stepFollower(r: Replica, m: Message): DropReason | undefined {
       r.setLeader(m.from);
       return handleSnapshot(r, m);
     case 'timeout-now':
-      campaign(r, m.transfer);
       // A rejected vote in the leader's own term declines the transfer. Older leaders ignore it and time out.
-      if (r.role === 'follower' && r.candidacy?.declinesTransfers === true) rejectVote(r, 'vote-response', m.from);
+      if (declinesTransfer(r, m.context)) rejectVote(r, 'vote-response', m.from);
+      else campaign(r, m.transfer);
       return undefined;
     case 'read-index-response':
       return handleReadIndexResponse(r, m);

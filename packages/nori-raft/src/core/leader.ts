@@ -201,7 +201,7 @@ export function reportSnapshot(r: Replica, id: number, ok: boolean): void {
 }
 
 /** Starts a leadership transfer. The target is told to campaign once it has all entries. */
-export function transferLeader(r: Replica, to: number): void {
+export function transferLeader(r: Replica, to: number, unfitness = 0): void {
   const pr = r.progressOf(to);
   if (pr === undefined || pr.learner || r.transferee === to) return;
   abortTransfer(r);
@@ -209,6 +209,7 @@ export function transferLeader(r: Replica, to: number): void {
   // The transfer may take one election timeout, during which the leader has no lease.
   r.electionElapsed = 0;
   r.transferee = to;
+  r.statedUnfitness = unfitness;
   if (pr.match === r.log.lastIndex) sendTimeoutNow(r, to);
   else sendAppend(r, pr, 'even-if-empty');
 }
@@ -217,8 +218,8 @@ export function transferLeader(r: Replica, to: number): void {
  * Steps down, and tells a follower to campaign at once. Unlike a transfer, this does not wait for the follower to have
  * all entries, and cannot be aborted. The message releases the followers' promises, so the lease must end first.
  */
-export function abdicate(r: Replica, to: number): void {
-  const m = timeoutNow(r, to);
+export function abdicate(r: Replica, to: number, unfitness: number): void {
+  const m = timeoutNow(r, to, unfitness);
   r.becomeFollower(r.term, 0);
   r.send(m);
 }
@@ -226,12 +227,13 @@ export function abdicate(r: Replica, to: number): void {
 function sendTimeoutNow(r: Replica, to: number): void {
   globalThis.NORI_CHECKS &&
     mustHold('the target of a transfer has all entries', r.progressOf(to)?.match === r.log.lastIndex, to);
-  r.send(timeoutNow(r, to));
+  r.send(timeoutNow(r, to, r.statedUnfitness));
 }
 
-function timeoutNow(r: Replica, to: number): Message {
+function timeoutNow(r: Replica, to: number, unfitness: number): Message {
   const m = blankMessage('timeout-now', r.id, to, r.term);
   m.transfer = r.transfersGivenUp + 1;
+  m.context = unfitness;
   return m;
 }
 

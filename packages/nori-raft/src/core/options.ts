@@ -40,6 +40,8 @@ export interface LeaseOptions {
 export interface Candidacy {
   /** Decline leadership transfers. The leader is notified and resumes at once. */
   readonly declinesTransfers: boolean;
+  /** With it, a replica that declines transfers still accepts one whose leader states a higher number. */
+  readonly unfitness?: number;
   /** Campaign only as the sole voter, on request, or after several election timeouts without a leader. */
   readonly avoidsElections: boolean;
   /** Never campaign. Default false. */

@@ -454,11 +454,12 @@ export class RaftCore {
   /**
    * Transfers leadership to a voter. Proposals are rejected meanwhile, and the transfer is aborted after an election
    * timeout.
+   * @param unfitness a non-negative integer that the leader states to the voter; see `Candidacy.unfitness`
    * @throws RaftError RAFT_NOT_LEADER
    */
-  transferLeader(to: number): void {
+  transferLeader(to: number, unfitness = 0): void {
     const r = this.#r;
-    if (r.role === 'leader') transferLeader(r, to);
+    if (r.role === 'leader') transferLeader(r, to, unfitness);
     else if (r.options.forwardProposals && r.leader !== 0)
       r.send(blankMessage('transfer-leader', to, r.leader, r.term));
     else throwNotLeader(r);
@@ -467,12 +468,13 @@ export class RaftCore {
   /**
    * Makes a leader that cannot commit step down, and tells a voter to campaign at once. Unlike a transfer, it does not
    * wait for that voter to have all entries, so the uncommitted ones may be lost.
+   * @param unfitness as for {@link RaftCore.transferLeader}
    * @throws RaftError RAFT_NOT_LEADER
    */
-  abdicate(to: number): void {
+  abdicate(to: number, unfitness = 0): void {
     const r = this.#r;
     if (r.role !== 'leader') throwNotLeader(r);
-    if (to !== r.id && r.progressOf(to)?.learner === false) abdicate(r, to);
+    if (to !== r.id && r.progressOf(to)?.learner === false) abdicate(r, to, unfitness);
   }
 
   /** Starts an election if this replica may. With leases, it may not shortly after hearing from a leader. */

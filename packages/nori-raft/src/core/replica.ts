@@ -83,6 +83,8 @@ export class Replica implements Membership {
 
   // Leader only.
   transferee = 0;
+  /** The unfitness that the transfer in progress states. */
+  statedUnfitness = 0;
   /** Leadership transfers aborted in this term. */
   transfersGivenUp = 0;
   /** Rounds up to this one grant no lease, because they started before the last transfer ended. */

@@ -7,7 +7,7 @@ import { warn } from '../warn.js';
 import { FailureNotice } from './failure-notice.js';
 import { Followers } from './flow-control/followers.js';
 import type { GroupHost } from './group-host.js';
-import { GroupCandidacy } from './leadership/group-candidacy.js';
+import { GroupCandidacy, severityOf, UNABLE } from './leadership/group-candidacy.js';
 import { Freshness } from './lease/freshness.js';
 import { GroupLogReader } from './log/group-log-reader.js';
 import { GroupWrites } from './log/group-writes.js';
@@ -86,9 +86,7 @@ export class GroupDriver implements RaftGroup, ScheduledGroup, ApplyListener, Qu
   #history: ReplicaHistory | undefined;
   readonly isCorruption: (error: unknown) => boolean;
   readonly #onHalt: ((error: unknown) => void) | undefined;
-  #isLeaderEligible = true;
-  /** This replica has abdicated because its appends were lost, and no leader has been known since. */
-  hasGivenWay = false;
+  readonly candidacy: GroupCandidacy;
   #areLeasesSuspended = false;
   failure: RaftError | undefined;
   /** Created on first use. */
@@ -120,12 +118,13 @@ export class GroupDriver implements RaftGroup, ScheduledGroup, ApplyListener, Qu
     this.applyControl = new ApplyControl(host, this, this.#snapshots, log);
     this.#reader = new GroupLogReader(log, mark, this.#snapshots, host.catchUpLimiter, o.clock);
     this.followers = new Followers(host, this, log);
+    this.candidacy = new GroupCandidacy(host, this);
     this.#core = new RaftCore({
       ...coreOptions(o, clock.nowMs(), host.latestLeaseEnd.extend, isFirstStart),
       id: options.replicaId,
       storage: this.#reader,
       appliedIndex: mark.index,
-      candidacy: new GroupCandidacy(host.candidacy, this, o.electionRank),
+      candidacy: this.candidacy,
       flow: this.followers,
       // Heartbeats go straight to the outbox, so an idle group needs no Ready cycle.
       sendHeartbeat: (message) => this.send(message),
@@ -287,10 +286,15 @@ export class GroupDriver implements RaftGroup, ScheduledGroup, ApplyListener, Qu
   }
 
   transferLeader(to: number): void {
+    this.offerLeadership(to, 0);
+  }
+
+  /** Starts a transfer that states this unfitness. With 0, only an eligible replica accepts. */
+  offerLeadership(to: number, unfitness: number): void {
     const { core } = this;
     const isLeader = core.role === 'leader';
     try {
-      core.transferLeader(to);
+      core.transferLeader(to, this.#stated(unfitness));
     } catch (error) {
       if (!isLeader) throw error;
       // Reading the entries that the target lacks failed. Do not throw: the node also starts transfers on its own.
@@ -299,9 +303,13 @@ export class GroupDriver implements RaftGroup, ScheduledGroup, ApplyListener, Qu
     this.#host.scheduler.wake(this);
   }
 
+  #stated(unfitness: number): number {
+    return this.#host.options.statesUnfitness() ? unfitness : 0;
+  }
+
   campaignIfPreferred(): void {
     if (this.preferredLeader !== this.replicaId || this.leader !== 0 || this.role === 'candidate') return;
-    if (this.failure === undefined && !this.avoidsLeading && !this.#host.candidacy.avoidsElections) this.campaign();
+    if (this.failure === undefined && !this.candidacy.avoidsLeading) this.campaign();
   }
 
   prefer(replicaId: number): void {
@@ -311,8 +319,8 @@ export class GroupDriver implements RaftGroup, ScheduledGroup, ApplyListener, Qu
     this.#host.roleChanged(this);
   }
 
-  setLeaderEligible(eligible: boolean): void {
-    this.#isLeaderEligible = eligible;
+  setLeaderEligible(eligible: boolean, severity = Number.POSITIVE_INFINITY): void {
+    this.candidacy.severity = severityOf(eligible, severity);
     this.candidacyChanged();
   }
 
@@ -366,15 +374,6 @@ export class GroupDriver implements RaftGroup, ScheduledGroup, ApplyListener, Qu
 
   get peers(): ReadonlyMap<number, NodeId> {
     return this.#peers;
-  }
-
-  get lacksState(): boolean {
-    return this.applyControl.lacksState;
-  }
-
-  /** Whether this replica, regardless of its node, should lead only as a last resort. */
-  get avoidsLeading(): boolean {
-    return !this.#isLeaderEligible || this.applyControl.isSuspended || this.applyControl.isReplaying;
   }
 
   /** See `MonitoredGroup.addLagging`. */
@@ -543,8 +542,8 @@ export class GroupDriver implements RaftGroup, ScheduledGroup, ApplyListener, Qu
 
   /** See `RaftCore.abdicate`. With `avoidsElections`, it stays out of elections until another leader is known. */
   abdicate(to: number, { avoidsElections }: { readonly avoidsElections: boolean }): void {
-    this.hasGivenWay = avoidsElections;
-    this.quiescence.wakeAndAdvance(this.#host.tick).abdicate(to);
+    this.candidacy.hasGivenWay = avoidsElections;
+    this.quiescence.wakeAndAdvance(this.#host.tick).abdicate(to, this.#stated(UNABLE));
     this.#host.scheduler.wake(this);
   }
 
@@ -848,7 +847,7 @@ export class GroupDriver implements RaftGroup, ScheduledGroup, ApplyListener, Qu
 
   #reportRole(): void {
     this.preferredSinceMs = undefined;
-    if (this.leader !== 0) this.hasGivenWay = false;
+    if (this.leader !== 0) this.candidacy.hasGivenWay = false;
     this.checkPeerTimeouts();
     this.#host.roleChanged(this);
     this.#emitRole();

@@ -4,7 +4,7 @@ import type { CatchUpLimiter } from './flow-control/catch-up-limiter.js';
 import type { DeferredAcks } from './flow-control/deferred-acks.js';
 import type { PeerLags } from './flow-control/peer-lag.js';
 import type { SendWindows } from './flow-control/send-windows.js';
-import type { NodeCandidacy } from './leadership/group-candidacy.js';
+import type { NodeFitness } from './leadership/group-candidacy.js';
 import type { HeartbeatPace } from './lease/heartbeat-pace.js';
 import type { LeaseClock } from './lease/lease-clock.js';
 import type { LatestLeaseEnd } from './lease/lease-end.js';
@@ -47,7 +47,7 @@ export interface GroupHost<Group> {
   readonly absentNodes: AbsentNodes;
   readonly windows: SendWindows;
   readonly lags: PeerLags;
-  readonly candidacy: NodeCandidacy;
+  readonly fitness: Readonly<NodeFitness>;
   readonly catchUpLimiter: CatchUpLimiter;
   readonly snapshotSlots: SnapshotSlots;
   /** See `IdentityGuard.explain`. */
@@ -56,7 +56,7 @@ export interface GroupHost<Group> {
   sendSnapshot(group: Group, message: Message, opened: OpenedSnapshot): void;
   /** Called when the group's role, leader or preferred leader changes. */
   roleChanged(group: Group): void;
-  /** Called when `GroupDriver.avoidsLeading` may have changed. */
+  /** Called when `GroupCandidacy.avoidsLeading` may have changed. */
   candidacyChanged(group: Group): void;
   /** Called when a proposal made at `sinceMs` is applied. */
   readonly proposalApplied: (sinceMs: number) => void;

@@ -11,7 +11,7 @@ const NAMES = (
   'nodeId clock storage transport random heartbeatMs electionTimeoutMs electionRank leaseMarginMs maxClockDrift ' +
   'timeoutMs entryBytesMax proposalBytesMax unappliedBytesMax uncommittedBytesMax pendingReadsMax ' +
   'peerInflightBytesMax snapshotLagBytes snapshotsMax snapshotChunkBytes snapshotBytesPerSecond ' +
-  'snapshotRateShare keepLogMs transfersPerSecond onUnknownGroup onEvent meter'
+  'snapshotRateShare keepLogMs transfersPerSecond statesUnfitness onUnknownGroup onEvent meter'
 ).split(' ');
 
 const MIB = 1024 * 1024;
@@ -45,6 +45,11 @@ export interface MultiRaftOptions {
    * which spreads a failed node's groups. One number per node gives them all to one survivor.
    */
   readonly electionRank?: (groupId: number, replicaId: number) => number;
+  /**
+   * Whether a leader may tell the target of a transfer how unfit it is, for an application that enables new messages
+   * only once all its nodes are upgraded. While it returns false, no ineligible replica takes over. Default: always.
+   */
+  readonly statesUnfitness?: () => boolean;
   /**
    * A lease outlasts the interval between heartbeats by at least this, and by more on slow links and under load. A
    * crashed leader is replaced when its leases have ended. The election timeout or more gives every lease the maximum
@@ -139,6 +144,7 @@ export function resolveMultiOptions(options: MultiRaftOptions): ResolvedMultiOpt
     electionTimeoutMs,
     leaseMarginMs: options.leaseMarginMs ?? electionTimeoutMs / 10,
     electionRank: options.electionRank ?? scatteredRank,
+    statesUnfitness: options.statesUnfitness ?? (() => true),
     maxClockDrift: options.maxClockDrift ?? 0.1,
     timeoutMs: options.timeoutMs ?? 10_000,
     entryBytesMax: options.entryBytesMax ?? 2 * MIB,

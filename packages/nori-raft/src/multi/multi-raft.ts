@@ -11,6 +11,7 @@ import { GroupDriver } from './group-driver.js';
 import type { GroupHost } from './group-host.js';
 import { IdentityGuard } from './identity/identity-guard.js';
 import { Abdications } from './leadership/abdications.js';
+import { type NodeFitness, severityOf } from './leadership/group-candidacy.js';
 import { LeaderBalance } from './leadership/leader-balance.js';
 import { handOver, LeaderTransfers, transferLeaderships } from './leadership/leader-transfers.js';
 import { ReplicaEvacuation } from './leadership/replica-evacuation.js';
@@ -111,9 +112,7 @@ export class MultiRaft {
   readonly #abdications: Abdications;
   readonly #suspected: SuspectedLeaders;
   readonly #shortTimeoutPeers = new Set<NodeId>();
-  readonly #candidacy = { declinesTransfers: false, avoidsElections: false, penalty: 0 };
-  #isHandingOver = false;
-  #declinesForPenalty = false;
+  readonly #fitness: NodeFitness = { penalty: 0, declinesForPenalty: false, severity: 0, isHandingOver: false };
   #timer: { cancel(): void } | undefined;
   #nextTickMs = 0;
   #ticks = 0;
@@ -135,7 +134,7 @@ export class MultiRaft {
     for (const group of options.storage.storedGroups) this.#stored.set(group.groupId, group);
     this.#transfers = new LeaderTransfers(options.clock, this.#lags);
     this.#balance = new LeaderBalance(options, this.#transfers);
-    this.#evacuation = new ReplicaEvacuation(options.clock, this.#transfers);
+    this.#evacuation = new ReplicaEvacuation(options.clock, this.#fitness, this.#transfers);
     const clock = new LeaseClock(options.clock);
     const latestLeaseEnd = new LatestLeaseEnd(options.leaseMsMax);
     const echoClock = new EchoClock(clock, latestLeaseEnd, options.random);
@@ -206,7 +205,7 @@ export class MultiRaft {
       quiescenceTable: new QuiescenceTable(outbox, options.heartbeatTicks, options.electionTicks),
       absentNodes: new AbsentNodes(options.transport, options.keepLogMs),
       lags: this.#lags,
-      candidacy: this.#candidacy,
+      fitness: this.#fitness,
       catchUpLimiter,
       windows: new SendWindows(options, catchUpLimiter, this.#groups),
       snapshotSlots: new SnapshotSlots(options),
@@ -472,10 +471,12 @@ export class MultiRaft {
    * leads as soon as another voter has caught up. It still votes and replicates. It leads groups in which it is the
    * only voter. It campaigns in a new group that prefers it, and as a last resort in a group that has had no leader for
    * three election timeouts.
+   * @param severity ranks the ineligible, up to 65,536: this node does take over from a leader with a higher one.
+   *   Default: Infinity, so from none
+   * @throws RaftError RAFT_MISUSE
    */
-  setLeaderEligible(eligible: boolean): void {
-    this.#candidacy.avoidsElections = !eligible;
-    this.#updateCandidacy();
+  setLeaderEligible(eligible: boolean, severity = Number.POSITIVE_INFINITY): void {
+    this.#fitness.severity = severityOf(eligible, severity);
   }
 
   /**
@@ -493,9 +494,8 @@ export class MultiRaft {
   ): void {
     checkOptions('setLeaderPenalties', options, ['declinesTransfers']);
     this.#transfers.penalties = new Map(penalties);
-    this.#candidacy.penalty = this.#transfers.penaltyOf(this.options.nodeId);
-    this.#declinesForPenalty = options.declinesTransfers ?? false;
-    this.#updateCandidacy();
+    this.#fitness.penalty = this.#transfers.penaltyOf(this.options.nodeId);
+    this.#fitness.declinesForPenalty = options.declinesTransfers ?? false;
   }
 
   /** Whether a write to the log has been in flight for an election timeout. A blocked event loop does not count. */
@@ -523,11 +523,6 @@ export class MultiRaft {
     this.#abdications.giveWay(blocked, isUp, this.#ticks);
   }
 
-  #updateCandidacy(): void {
-    this.#candidacy.declinesTransfers =
-      this.#candidacy.avoidsElections || this.#isHandingOver || this.#declinesForPenalty;
-  }
-
   /**
    * Transfers this node's leaderships to other replicas. Call it before {@link MultiRaft.close}, so that no group waits
    * for an election. Afterwards the node declines transfers to it.
@@ -535,8 +530,7 @@ export class MultiRaft {
    * @returns the number of leaderships that no other replica could take, or took in time
    */
   handOver(timeoutMs = this.options.electionTimeoutMs): Promise<number> {
-    this.#isHandingOver = true;
-    this.#candidacy.declinesTransfers = true;
+    this.#fitness.isHandingOver = true;
     return handOver(() => this.#groups.values(), this.#transfers, this.options.clock, timeoutMs);
   }
 
@@ -638,18 +632,16 @@ export class MultiRaft {
     if (tick % HOUSEKEEPING_TICKS === 0) this.#runHousekeeping(leaseNowMs);
     // Flush the heartbeats of groups that need no Ready cycle.
     if (!outbox.isEmpty) scheduler.schedule();
-    if (!this.#isHandingOver) this.#moveLeaders(nowMs);
+    if (!this.#fitness.isHandingOver) this.#moveLeaders(nowMs);
     this.#sender.tick(nowMs);
     this.#receiver.tick(nowMs);
   }
 
   #moveLeaders(nowMs: number): void {
     this.#transfers.tick();
-    this.#evacuation.tick();
-    const { penalty } = this.#candidacy;
-    if (this.#candidacy.avoidsElections) this.#transfers.evacuate(this.#groups.values());
-    else if (penalty > 0) this.#transfers.evacuate(this.#groups.values(), penalty);
-    else this.#balance.tick(nowMs, !this.#host.disk.isFull);
+    this.#evacuation.tick(this.#groups);
+    const { penalty, severity } = this.#fitness;
+    if (penalty === 0 && severity === 0) this.#balance.tick(nowMs, !this.#host.disk.isFull);
   }
 
   #runHousekeeping(leaseNowMs: number): void {

@@ -190,8 +190,11 @@ export interface RaftGroup<Result = unknown> {
   setPeer(replicaId: number, node: NodeId): void;
   /** Changes `preferredLeader`. 0 means no preference. */
   prefer(replicaId: number): void;
-  /** Like `MultiRaft.setLeaderEligible`, for this replica only. It is eligible if both it and its node are. */
-  setLeaderEligible(eligible: boolean): void;
+  /**
+   * Like `MultiRaft.setLeaderEligible`, for this replica only. It is eligible if both it and its node are, and the two
+   * severities add up.
+   */
+  setLeaderEligible(eligible: boolean, severity?: number): void;
   /**
    * Stops applying entries, and resolves once no apply is in progress. Pending reads fail, and pending proposals have
    * an unknown outcome. A snapshot from the leader is still installed.

@@ -1,6 +1,7 @@
 // The interface for replacing a replica's state while it keeps its ID, term, vote and log.
 import type { GroupConfig } from '../domain/cluster/group-config.js';
 import type { GroupId } from '../domain/cluster/groups.js';
+import type { ReplicaIneligibility } from '../domain/cluster/unfitness.js';
 import type { GroupPosition, StagedGroup } from './replicated-log.js';
 
 export type ConfiguredPosition = GroupPosition & { readonly config: GroupConfig };
@@ -48,10 +49,11 @@ export interface PausedReplica {
  */
 export interface ReplicaRebuild {
   /**
-   * A damaged replica hands its leadership to an undamaged one, and declines transfers. It leads only while no other
-   * replica can, for example to pass on entries that the others lack.
+   * A damaged replica hands its leadership to a fitter one. It leads only while none of those can, for example to
+   * pass on entries that they lack.
+   * @param reason default: `damaged`
    */
-  setDamaged(group: GroupId, isDamaged: boolean): void;
+  setDamaged(group: GroupId, isDamaged: boolean, reason?: ReplicaIneligibility): void;
   isHalted(group: GroupId): boolean;
   /** Resolves once no apply is in progress. Undefined: this node has no replica of the group. */
   pause(group: GroupId): Promise<PausedReplica | undefined>;

@@ -27,8 +27,8 @@ interface Backoff {
  * Chooses the targets of the leadership transfers that a node starts by itself.
  *
  * A group rejects proposals from the start of a transfer until the target has all entries and is elected. So a target
- * must be nearly up to date, and a node that declined or ignored a transfer is retried with exponential backoff, one
- * group at a time.
+ * must be nearly up to date. A node that declined or ignored a transfer from {@link LeaderTransfers.start} is retried
+ * with exponential backoff, one group at a time.
  */
 export class LeaderTransfers {
   readonly #clock: DriverClock;
@@ -73,15 +73,6 @@ export class LeaderTransfers {
     this.#pending.set(group, node);
     const backoff = this.#backoffs.get(node);
     if (backoff !== undefined) backoff.trial = group;
-  }
-
-  /** Starts a transfer for each led group that has none in progress and has a candidate below `penalty`. */
-  evacuate(groups: Iterable<GroupDriver>, penalty = Number.POSITIVE_INFINITY): void {
-    for (const group of groups) {
-      if (group.role !== 'leader' || group.failure !== undefined || group.quiescence.peek.transferee !== 0) continue;
-      const target = this.candidates(group).find((id) => !this.#isBackedOff(group.nodeOf(id)));
-      if (target !== undefined && this.penaltyOf(group.nodeOf(target)) < penalty) this.start(group, target);
-    }
   }
 
   /** Records the outcome of transfers that have ended. Called each tick, before new transfers start. */
@@ -143,7 +134,8 @@ export const transferLeaderships = (groups: Iterable<GroupDriver>, transfers: Le
 
 /**
  * Transfers the leaderships of a node that is about to close, so that no group waits for an election. Tries each
- * group's candidates, best first, until no leadership is left that another replica could take.
+ * group's candidates, best first, until no leadership is left that another replica could take. After the first round
+ * it states its unfitness, so that ineligible replicas accept too.
  * @param groups the groups of this node; called on each poll
  * @returns how many are still led here: they have no follower, or none took over within `timeoutMs`
  */
@@ -155,6 +147,7 @@ export const handOver = async (
 ): Promise<number> => {
   const startMs = clock.monotonic();
   const offers = new Map<GroupDriver, { readonly tried: readonly number[]; readonly atMs: number }>();
+  const repeated = new Set<GroupDriver>();
   for (;;) {
     let led = 0;
     let waiting = 0;
@@ -175,7 +168,8 @@ export const handOver = async (
       const target = untried ?? (transferee === 0 && !isRecent ? candidates[0] : undefined);
       if (target === undefined) continue;
       offers.set(group, { tried: untried === undefined ? [target] : [...tried, target], atMs: nowMs });
-      group.transferLeader(target);
+      if (untried === undefined) repeated.add(group);
+      group.offerLeadership(target, repeated.has(group) ? group.candidacy.unfitness : 0);
     }
     if (waiting === 0 || nowMs - startMs >= timeoutMs) return led;
     await new Promise<void>((resolve) => clock.setTimer(POLL_MS, resolve));

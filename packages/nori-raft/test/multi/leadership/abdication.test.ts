@@ -167,6 +167,16 @@ test('the others win although the first successor declines, and the old leader h
   expect(cluster.leader(0)).not.toBe(leader);
 });
 
+test('an ineligible successor takes over at once from a leader whose appends are lost (rule 34)', async () => {
+  const leader = await start();
+  await stall(leader);
+  penalize('n1');
+  for (const node of cluster.nodes.slice(1)) node.multi.setLeaderEligible(false, 1);
+  leader.multi.giveWay(FOLLOWERS);
+  await cluster.until(() => cluster.leader(0) !== undefined, 200);
+  expect(cluster.leader(0)).not.toBe(leader);
+});
+
 test('a leader that is elected again stops giving way, and tries again much later', async () => {
   const leader = await start();
   cluster.network.disconnect('n2', 'n3');

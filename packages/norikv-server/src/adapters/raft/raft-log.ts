@@ -9,6 +9,7 @@ import {
   type RaftGroup,
 } from 'nori-raft';
 import { Refusals } from '../../core/admission/refusals.js';
+import { UNFITNESS_LEVEL } from '../../domain/cluster/features.js';
 import { votersOnly } from '../../domain/cluster/group-config.js';
 import {
   asGroupId,
@@ -17,6 +18,7 @@ import {
   META_GROUP,
   ONLY_GROUP_SHARES,
 } from '../../domain/cluster/groups.js';
+import { type NodeIneligibility, severityOf } from '../../domain/cluster/unfitness.js';
 import { limitsOf } from '../../domain/memory-limits.js';
 import { asNodeError, NodeError } from '../../domain/node-error.js';
 import { dataOutdated } from '../../domain/startup-error.js';
@@ -52,9 +54,6 @@ const ENTRY_BYTES_MAX = 6 * 1024 * 1024;
 /** How often the lag of peers and of this node's own replicas is sampled. */
 const SAMPLE_INTERVAL_MS = 500;
 
-/** Why a node must not lead: its clock is skewed, its storage cannot write, or its disk is full. */
-type IneligibilityReason = 'clock' | 'storage' | 'space';
-
 export interface RaftLogDependencies extends WriteFlowControlDependencies {
   readonly storage: BallastedStorage;
   readonly transport: PeerTransport;
@@ -69,6 +68,8 @@ export interface RaftLogDependencies extends WriteFlowControlDependencies {
   readonly keepLogMs?: number | undefined;
   /** The state machine of the meta group. Default: the node has none. */
   readonly meta?: ReplicatedStateMachine | undefined;
+  /** The cluster's feature level. Default: that of this build. */
+  readonly featureLevel?: (() => number) | undefined;
   /** Whether the cluster has only one data group. */
   readonly hasOneGroup?: boolean | undefined;
   /** A group whose replica must apply nothing until {@link RaftLog.pauseAtStart} is resumed. */
@@ -138,7 +139,7 @@ export class RaftLog implements ReplicatedLog {
   #store!: StoreStateMachine;
   #multi!: MultiRaft;
   #open = false;
-  readonly #ineligibility = new Set<IneligibilityReason>();
+  readonly #ineligibility = new Set<NodeIneligibility>();
   #hasPenalty = false;
   #refusal: NodeError | undefined;
   #closing: Promise<void> | undefined;
@@ -190,6 +191,7 @@ export class RaftLog implements ReplicatedLog {
       electionTimeoutMs: ELECTION_TIMEOUT_MS,
       timeoutMs: QUORUM_TIMEOUT_MS,
       ...(electionRank && { electionRank: (group: number) => electionRank(asGroupId(group)) }),
+      statesUnfitness: () => (this.#deps.featureLevel?.() ?? UNFITNESS_LEVEL) >= UNFITNESS_LEVEL,
       snapshotsMax: SNAPSHOTS_MAX,
       ...(snapshotBytesPerSecond === undefined ? {} : { snapshotBytesPerSecond }),
       ...(this.#deps.snapshotRateShare && { snapshotRateShare: this.#deps.snapshotRateShare }),
@@ -204,7 +206,7 @@ export class RaftLog implements ReplicatedLog {
     void this.#multi.failed.then((error) => this.#stop(error));
     this.#open = true;
     this.health.onOpened((group) => store.isEmptied(asGroupId(group)));
-    if (this.#ineligibility.size > 0) this.#multi.setLeaderEligible(false);
+    this.#applyIneligibility();
     const groups = new Set([...(this.#deps.meta === undefined ? [] : [META_GROUP]), ...store.activeGroups()]);
     for (const group of groups) this.#touched.add(group);
     let entriesReplayed = 0;
@@ -574,13 +576,17 @@ export class RaftLog implements ReplicatedLog {
   }
 
   /**
-   * Sets or clears one reason. A node transfers its leaderships away while any reason is set. May be called before the
-   * log has started.
+   * Sets or clears one reason. While any is set, the node transfers its leaderships to fitter replicas. May be called
+   * before the log has started.
    */
-  setLeaderEligible(eligible: boolean, reason: IneligibilityReason = 'clock'): void {
+  setLeaderEligible(eligible: boolean, reason: NodeIneligibility = 'clock'): void {
     if (eligible) this.#ineligibility.delete(reason);
     else this.#ineligibility.add(reason);
-    if (this.#open) this.#multi.setLeaderEligible(this.#ineligibility.size === 0);
+    if (this.#open) this.#applyIneligibility();
+  }
+
+  #applyIneligibility(): void {
+    this.#multi.setLeaderEligible(this.#ineligibility.size === 0, severityOf(this.#ineligibility));
   }
 
   /** Applies the standings of all impaired nodes, which may include this one. */

@@ -1,5 +1,6 @@
 import { type ApplyPause, RaftError, type RaftGroup } from 'nori-raft';
 import type { GroupId } from '../../domain/cluster/groups.js';
+import { type ReplicaIneligibility, severityOf } from '../../domain/cluster/unfitness.js';
 import type { LogSpace, PausedReplica, ReplicaRebuild } from '../../ports/replica-rebuild.js';
 import type { BallastedStorage } from './ballasted-storage.js';
 import { replicaError } from './raft-errors.js';
@@ -19,21 +20,21 @@ export interface RebuiltReplicas {
 /** {@link ReplicaRebuild} on nori-raft's groups. */
 export class RaftRebuild implements ReplicaRebuild {
   readonly #replicas: RebuiltReplicas;
-  readonly #damaged = new Set<GroupId>();
+  readonly #damaged = new Map<GroupId, ReplicaIneligibility>();
 
   constructor(replicas: RebuiltReplicas) {
     this.#replicas = replicas;
   }
 
-  setDamaged(group: GroupId, isDamaged: boolean): void {
-    if (isDamaged) this.#damaged.add(group);
+  setDamaged(group: GroupId, isDamaged: boolean, reason: ReplicaIneligibility = 'damaged'): void {
+    if (isDamaged) this.#damaged.set(group, reason);
     else this.#damaged.delete(group);
-    this.#replicas.replicaOf(group)?.setLeaderEligible(!isDamaged);
+    this.#replicas.replicaOf(group)?.setLeaderEligible(!isDamaged, severityOf([reason]));
   }
 
   /** Called when a replica has been opened, because it may have been marked as damaged before. */
   opened(group: GroupId): void {
-    if (this.#damaged.has(group)) this.setDamaged(group, true);
+    if (this.#damaged.has(group)) this.setDamaged(group, true, this.#damaged.get(group));
   }
 
   /** Whether the local replica is marked as damaged, or has halted and is about to be. */

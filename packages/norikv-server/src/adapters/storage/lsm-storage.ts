@@ -78,6 +78,8 @@ export interface LsmStorageOptions
   readonly dir: string;
   /** Holds the temporary tables of snapshot transfers. */
   readonly snapshotsDir: string;
+  /** Whether the free space is the Raft log's reserve, which snapshots must leave to it. Default: never. */
+  readonly isLogFull?: () => boolean;
   readonly fs: FileSystem;
   readonly clock: Clock;
   readonly meter: Meter;
@@ -221,7 +223,17 @@ export class LsmStorage implements Storage {
     const groups = [...readAppliedMarks(lsm).states.keys()].filter((id) => id !== INHERITED_TABLE_ID);
     integrity = new LsmIntegrity(lsm, options.clock, groups, effects, expiryIndex);
     const { fs, clock, snapshotsDir: dir } = options;
-    const snapshots = new GroupSnapshots({ lsm, integrity, effects, expiryIndex, fs, clock, dir, compression });
+    const snapshots = new GroupSnapshots({
+      lsm,
+      integrity,
+      effects,
+      expiryIndex,
+      fs,
+      clock,
+      dir,
+      compression,
+      isLogFull: options.isLogFull,
+    });
     return new LsmStorage(
       { lsm, batch, snapshots, integrity, effects, expiryIndex, hooks, memtableExpiries, skippedExpiries },
       options,

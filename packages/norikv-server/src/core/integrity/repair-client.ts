@@ -39,9 +39,11 @@ const OBSTACLES: Readonly<Record<Obstacle, string>> = {
   unreachable: 'does not respond',
 };
 
+const burdenOf = ({ isFull, isLeader }: ReadyOffer): number => (isFull ? 2 : Number(isLeader));
+
 /** The node to copy from, or why there is none. */
 export type SourceChoice =
-  | { readonly state: 'repairing'; readonly nodeId: string }
+  | { readonly state: 'repairing'; readonly nodeId: string; readonly isFull?: true }
   | { readonly state: 'waiting' | 'no_copy'; readonly reason: string };
 
 /** A snapshot that a source holds open. */
@@ -71,15 +73,15 @@ export class RepairClient {
 
   /**
    * Probes `nodeIds`. Among those that have about reached `appliedIndex`, it prefers the node that has failed least
-   * often, and then a follower, which has less to do than the leader.
+   * often, then one with disk space, and then a follower, which has less to do than the leader.
    */
   async choose(nodeIds: readonly string[], appliedIndex: number): Promise<SourceChoice> {
     const probes = await Promise.all(nodeIds.map((nodeId) => this.#probe(nodeId, appliedIndex)));
     const failures = (nodeId: string): number => this.#failures.get(nodeId) ?? 0;
     const [best] = probes
       .flatMap((probe, at) => (typeof probe === 'string' ? [] : { ...probe, nodeId: nodeIds[at]! }))
-      .sort((a, b) => failures(a.nodeId) - failures(b.nodeId) || Number(a.isLeader) - Number(b.isLeader));
-    if (best !== undefined) return { state: 'repairing', nodeId: best.nodeId };
+      .sort((a, b) => failures(a.nodeId) - failures(b.nodeId) || burdenOf(a) - burdenOf(b));
+    if (best !== undefined) return { state: 'repairing', nodeId: best.nodeId, ...(best.isFull && { isFull: true }) };
     if (probes.every((probe) => probe === 'damaged' || probe === 'stateless')) return { state: 'no_copy', reason: '' };
     const clauses = probes.map((probe, at) => `node ${nodeIds[at]} ${OBSTACLES[probe as Obstacle]}`);
     return { state: 'waiting', reason: clauses.join(', and ') };

@@ -1,5 +1,6 @@
 import type { TimerHandle } from 'nori-io';
 import { type GroupId, META_GROUP } from '../../domain/cluster/groups.js';
+import type { ReplicaIneligibility } from '../../domain/cluster/unfitness.js';
 import type { RepairStatus } from '../../ports/integrity.js';
 import type { ReplicatedLog } from '../../ports/replicated-log.js';
 import type { TableDamage } from '../../ports/storage-integrity.js';
@@ -46,7 +47,8 @@ export interface ReplicaRepairDependencies
  *  3. The job ends when it has installed a copy, when a Raft snapshot has made that unnecessary, or when the replica
  *     leaves this node. Corruption that is found later starts a new job.
  *
- * While a corrupt table stalls the storage, the node proposes no writes, so all its replicas give up leadership.
+ * While a corrupt table or failing flushes stall the storage, the node proposes no writes, so all its replicas give up
+ * leadership.
  *
  * Invariants:
  *
@@ -61,7 +63,7 @@ export class ReplicaRepair {
   readonly #runs = new Map<GroupId, Promise<void>>();
   readonly #diverged = new Set<GroupId>();
   /** The groups that Raft has been told to lead elsewhere. */
-  #demoted: ReadonlySet<GroupId> = new Set();
+  #demoted: ReadonlyMap<GroupId, ReplicaIneligibility> = new Map();
   #repaired = 0;
   #lastRepairedAtMs: number | undefined;
   #timer: TimerHandle | undefined;
@@ -197,18 +199,22 @@ export class ReplicaRepair {
   #updateLeadership(): void {
     if (this.#isClosed) return;
     const { store, log, rebuild, clock, reporter } = this.#deps;
-    const demoted = new Set(this.#diverged);
-    // If all replicas are damaged, one of them must accept the leadership of a halted one.
-    for (const [group, job] of this.#jobs) if (job.state !== 'no_copy') demoted.add(group);
-    for (const group of this.#demoted) if (!demoted.has(group)) rebuild.setDamaged(group, false);
-    for (const group of demoted) if (!this.#demoted.has(group)) rebuild.setDamaged(group, true);
+    const demoted = new Map<GroupId, ReplicaIneligibility>();
+    // If all replicas are damaged, that ranks none of them lower, and should delay no election.
+    for (const [group, { state, request }] of this.#jobs) {
+      if (state !== 'no_copy') demoted.set(group, request === undefined ? 'damaged' : 'diverged');
+    }
+    for (const group of this.#diverged) demoted.set(group, 'diverged');
+    for (const group of this.#demoted.keys()) if (!demoted.has(group)) rebuild.setDamaged(group, false);
+    for (const [group, reason] of demoted)
+      if (this.#demoted.get(group) !== reason) rebuild.setDamaged(group, true, reason);
     this.#demoted = demoted;
     const wasStalled = store.damage.stalledSinceMs !== undefined;
     // While a copy is being installed, the storage reports that as the cause of the stall.
     const isStalled = store.storage.isStalledByDamage || (wasStalled && store.storage.stalled);
+    log.setLeaderEligible(!isStalled && store.storage.refusal === undefined, 'storage');
     if (isStalled === wasStalled) return;
     store.damage.stalledSinceMs = isStalled ? clock.monotonic() : undefined;
-    log.setLeaderEligible(!isStalled, 'storage');
     if (isStalled) reporter.stalled();
   }
 }

@@ -46,7 +46,8 @@ export class SnapshotSizes {
     const client = new RepairClient(calls, group, this.#abort.signal, clock);
     const others = peers.membersOf(group).filter((nodeId) => nodeId !== peers.nodeId);
     const choice = await client.choose(others, 0);
-    if (choice.state !== 'repairing') return undefined;
+    // A full disk may not have stored or flushed the latest deletes.
+    if (choice.state !== 'repairing' || choice.isFull) return undefined;
     const snapshot = await client.open(choice.nodeId, 0);
     try {
       return await store.storage.snapshots.announcedBytes((await splitSnapshot(group, snapshot.chunks())).keys);

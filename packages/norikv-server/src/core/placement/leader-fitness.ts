@@ -2,6 +2,7 @@ import type { Clock } from 'nori-io';
 import type { Counter, Gauge, Meter } from 'nori-observe';
 import { hostOf } from '../../domain/cluster/hosts.js';
 import type { MetaState } from '../../domain/cluster/meta-state.js';
+import { PENALTIES } from '../../domain/cluster/unfitness.js';
 import type { FitnessStatus, Impairment, ProbeRequest, ProbeResponse, Standing } from '../../ports/leader-fitness.js';
 import type { LoadSource } from '../../ports/load-reports.js';
 import type { Logger } from '../../ports/logger.js';
@@ -27,8 +28,6 @@ const COOLDOWNS_MS: Readonly<Record<Impairment['reason'], { readonly minMs: numb
   quorum: { minMs: 0, maxMs: 0 },
 };
 const RELAPSE_MS = 5 * 60_000;
-/** A slow disk delays requests, a missing link fails some, and lost entries stop all writes. */
-const PENALTIES: Readonly<Record<Impairment['reason'], number>> = { disk: 1, link: 2, quorum: 2, replication: 3 };
 
 export interface LeaderFitnessDependencies extends QuorumProbationDependencies {
   readonly clock: Clock;

@@ -44,6 +44,8 @@ export type RepairRefusal = Exclude<(typeof OFFER_KINDS)[number], 'ready'>;
 export interface ReadyOffer {
   readonly kind: 'ready';
   readonly isLeader: boolean;
+  /** Its disk is full. Such an offer does not say whether it leads. */
+  readonly isFull?: true;
   readonly position: { readonly term: number; readonly index: number; readonly config: GroupConfig };
   /** Names the open snapshot. 0: none was opened. */
   readonly session: number;
@@ -85,7 +87,7 @@ export const encodeRepairOffer = (offer: RepairOffer): Uint8Array => {
   const to = new ByteWriter(64);
   to.u8(OFFER_KINDS.indexOf(offer.kind));
   if (offer.kind === 'ready') {
-    to.u8(offer.isLeader ? 1 : 0);
+    to.u8(offer.isFull ? 2 : Number(offer.isLeader));
     to.varint(offer.session);
     to.varint(offer.position.term);
     to.varint(offer.position.index);
@@ -100,9 +102,11 @@ export const decodeRepairOffer = (bytes: Uint8Array): RepairOffer => {
   const kind = OFFER_KINDS[from.u8()];
   if (kind === undefined) throw new RangeError('unknown offer');
   if (kind !== 'ready') return { kind };
+  const role = from.u8();
   return {
     kind,
-    isLeader: from.u8() === 1,
+    isLeader: role === 1,
+    ...(role === 2 && { isFull: true }),
     session: from.varint(),
     position: { term: from.varint(), index: from.varint(), config: decodeGroupConfig(from) },
   };

@@ -66,6 +66,14 @@ const tablesIn = async (fs: MemoryFileSystem, dir: string): Promise<number> => {
   return count;
 };
 
+const entriesOf = (lsm: Lsm) => {
+  const entries = [];
+  const cursor = lsm.cursor({ prefix: PREFIX, showExpired: true });
+  for (; cursor.valid; cursor.next()) entries.push([cursor.key, Buffer.from(cursor.value), cursor.expiresAtMs]);
+  cursor.close();
+  return entries;
+};
+
 /** Directories are emptied in the background. */
 const settled = () => new Promise((resolve) => setTimeout(resolve, 20));
 
@@ -105,6 +113,34 @@ test('a snapshot arrives complete, from any resume offset', async () => {
   expect(found.every(([, value]) => value.length === 1000)).toBe(true);
   expect(await tablesIn(to.fs, '/b/copies')).toBe(0);
   await Promise.all([from.lsm.close(), to.lsm.close()]);
+});
+
+test('a snapshot from memory writes no file, and has the unflushed and the expired keys (rule 34)', async () => {
+  const { fs, lsm, copies } = await filled();
+  await lsm.put(keyOf(0), 'expired', { ttlMs: 1 });
+  await settled();
+  for (let i = 1; i < 200; i++) await lsm.delete(keyOf(i));
+  const { mutations } = fs.stats();
+  const inMemory = { staysInMemory: () => true, compression: 'lz4', clock: systemClock, partBytes: 70_000 };
+  const copy = new SnapshotExport({ lsm, fs, dirs: copies, prefix: PREFIX, approximateBytes: 0, ...inMemory });
+  const expected = entriesOf(lsm);
+  await lsm.put(keyOf(250), 'later');
+  const to = await openAt('/b');
+  await (await to.copies.receive(GROUP, copy.read(0))).install(Uint8Array.of(1));
+  copy.release();
+  expect(fs.stats().mutations).toBe(mutations);
+  expect(expected).toHaveLength(101);
+  expect(entriesOf(to.lsm)).toEqual(expected);
+  await Promise.all([lsm.close(), to.lsm.close()]);
+});
+
+test('a snapshot from memory fails if the storage closes, and does not end early', async () => {
+  const { fs, lsm, copies } = await filled();
+  const clock = { nextTurn: (resume) => void lsm.close().then(resume) };
+  const inMemory = { staysInMemory: () => true, compression: 'none', clock };
+  const copy = new SnapshotExport({ lsm, fs, dirs: copies, prefix: PREFIX, approximateBytes: 0, ...inMemory });
+  await expect(read(copy.read(0))).rejects.toMatchObject({ code: 'UNAVAILABLE' });
+  copy.release();
 });
 
 test('a snapshot in parts uses disk space only for the parts in flight', async () => {

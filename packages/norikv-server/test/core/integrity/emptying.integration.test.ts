@@ -7,6 +7,7 @@ import { ReplicaRepair } from '../../../src/core/integrity/repair.js';
 import { RepairSource } from '../../../src/core/integrity/repair-source.js';
 import { ReplicaEmptier } from '../../../src/core/integrity/replica-emptier.js';
 import { sleep } from '../../../src/core/time/waiting.js';
+import { FEATURE_LEVEL } from '../../../src/domain/cluster/features.js';
 import { asGroupId } from '../../../src/domain/cluster/groups.js';
 import { NodeError } from '../../../src/domain/node-error.js';
 import { decodeRepairStep } from '../../../src/domain/peer-calls/repair-step.js';
@@ -35,6 +36,7 @@ const serve = (nodeId) => {
     ...{ peers: { nodeId, membersOf: () => hosts }, calls: { call }, nowMs: () => 0, bytesPerSecond: MIB },
     ...{ clock: cluster.clock, meter: noopMeter, logger: silentLogger, random: () => rng.next() },
     leaders: locatorOf(ALONE, cluster.node(nodeId).log, cluster.clock),
+    featureLevel: () => FEATURE_LEVEL,
     isDamaged: (group) => repair.isDamaged(group),
     isSuspect: (group) => repair.isSuspect(group),
     isEmptying: (group) => emptier.isEmptying(group),

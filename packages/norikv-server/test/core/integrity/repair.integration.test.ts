@@ -8,6 +8,7 @@ import { ReplicaRepair } from '../../../src/core/integrity/repair.js';
 import { RepairSlots } from '../../../src/core/integrity/repair-slots.js';
 import { RepairSource } from '../../../src/core/integrity/repair-source.js';
 import { sleep, within } from '../../../src/core/time/waiting.js';
+import { FEATURE_LEVEL } from '../../../src/domain/cluster/features.js';
 import { asGroupId } from '../../../src/domain/cluster/groups.js';
 import { NodeError } from '../../../src/domain/node-error.js';
 import {
@@ -37,6 +38,7 @@ const startSource = (nodeId: string): void => {
   sources.get(nodeId)?.close();
   const source = new RepairSource({
     ...cluster.node(nodeId),
+    featureLevel: () => FEATURE_LEVEL,
     isSuspect: (group) => repairs.get(nodeId)!.isSuspect(group),
     ...{ bytesPerSecond: MIB, clock: cluster.clock, random: () => rng.next(), meter: noopMeter },
   });

@@ -66,11 +66,7 @@ const LEASE_MUTANTS: readonly DirectedMutant[] = [
     'quiesced-abdication-keeps-the-lease',
     abdication('has no lease once it has abdicated'),
     'A quiesced leader abdicates, while the quiescence table still has its lease.',
-    raft(
-      'multi/group-driver',
-      'this.quiescence.wakeAndAdvance(this.#host.tick).abdicate(to)',
-      'this.#core.abdicate(to)',
-    ),
+    raft('multi/group-driver', 'this.quiescence.wakeAndAdvance(this.#host.tick).abdicate(', 'this.#core.abdicate('),
   ),
   directed(
     'lease-despite-a-shorter-timeout',

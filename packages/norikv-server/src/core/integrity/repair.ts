@@ -64,6 +64,7 @@ export class ReplicaRepair {
   readonly #diverged = new Set<GroupId>();
   /** The groups that Raft has been told to lead elsewhere. */
   #demoted: ReadonlyMap<GroupId, ReplicaIneligibility> = new Map();
+  #takesWrites = true;
   #repaired = 0;
   #lastRepairedAtMs: number | undefined;
   #timer: TimerHandle | undefined;
@@ -212,7 +213,9 @@ export class ReplicaRepair {
     const wasStalled = store.damage.stalledSinceMs !== undefined;
     // While a copy is being installed, the storage reports that as the cause of the stall.
     const isStalled = store.storage.isStalledByDamage || (wasStalled && store.storage.stalled);
-    log.setLeaderEligible(!isStalled && store.storage.refusal === undefined, 'storage');
+    const takesWrites = !isStalled && store.storage.refusal === undefined;
+    if (takesWrites !== this.#takesWrites) log.setLeaderEligible(takesWrites, 'storage');
+    this.#takesWrites = takesWrites;
     if (isStalled === wasStalled) return;
     store.damage.stalledSinceMs = isStalled ? clock.monotonic() : undefined;
     if (isStalled) reporter.stalled();

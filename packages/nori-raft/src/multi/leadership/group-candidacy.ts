@@ -1,8 +1,9 @@
 import type { Candidacy } from '../../core/options.js';
 import { jointVote } from '../../core/quorum.js';
 import { RaftError } from '../../errors.js';
-import type { GroupDriver } from '../group-driver.js';
-import type { GroupHost } from '../group-host.js';
+import type { ConfState, Role } from '../../types.js';
+import type { ResolvedMultiOptions } from '../multi-options.js';
+import type { NodeId } from '../ports.js';
 
 /** The application's ranks are below this. */
 const RANK_END = 2 ** 32;
@@ -24,6 +25,23 @@ export interface NodeFitness {
   /** See `MultiRaft.setLeaderEligible`. 0 while the node is eligible. */
   severity: number;
   isHandingOver: boolean;
+}
+
+interface CandidateHost {
+  readonly options: ResolvedMultiOptions;
+  readonly fitness: Readonly<NodeFitness>;
+  readonly disk: { readonly isAlive: boolean };
+}
+
+interface CandidateGroup {
+  readonly groupId: number;
+  readonly replicaId: number;
+  readonly preferredLeader: number;
+  readonly role: Role;
+  readonly leader: number;
+  readonly config: ConfState;
+  readonly applyControl: { readonly isSuspended: boolean; readonly isReplaying: boolean; readonly lacksState: boolean };
+  nodeOf(replicaId: number): NodeId | undefined;
 }
 
 /** The severity that a call of `setLeaderEligible` sets. @throws RaftError RAFT_MISUSE */
@@ -52,10 +70,10 @@ export class GroupCandidacy implements Candidacy {
   severity = 0;
   /** This replica has abdicated because its appends were lost, and no leader has been known since. */
   hasGivenWay = false;
-  readonly #host: GroupHost<GroupDriver>;
-  readonly #group: GroupDriver;
+  readonly #host: CandidateHost;
+  readonly #group: CandidateGroup;
 
-  constructor(host: GroupHost<GroupDriver>, group: GroupDriver) {
+  constructor(host: CandidateHost, group: CandidateGroup) {
     this.#host = host;
     this.#group = group;
   }

@@ -298,6 +298,7 @@ export const WORLD_MUTANTS: readonly WorldMutant[] = [
     'wrongClocks',
     'A node with a wrong clock campaigns although another voter could lead.',
     raft('core/election', 'candidacy === undefined || r.isSoleVoter', 'candidacy === undefined || r.id > 0'),
+    raft('core/election', 'candidacy?.declinesTransfers === true', 'candidacy !== undefined && stated < 0'),
   ),
   mutant(
     'user-change-applied-again',

@@ -93,7 +93,7 @@ const (
 	ReasonCheck Reason = "check"
 	// ReasonBounds means that an increment would have ended below its [Min] or above its [Max].
 	ReasonBounds Reason = "bounds"
-	// ReasonAbsent means that the key of a touch, or of a put with [KeepTTL], does not exist.
+	// ReasonAbsent means that the key of a touch does not exist.
 	ReasonAbsent Reason = "absent"
 
 	// Only the commit of a Tx has ranges that can change.

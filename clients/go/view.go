@@ -61,13 +61,19 @@ func readInParts(
 		if err != nil {
 			return nil, err
 		}
-		if size = len(response.Reads); size == 0 || size > len(part) {
+		count := len(response.Reads)
+		if count == 0 || count > len(part) {
 			return nil, errTxnResponse
 		}
 		for i, read := range response.Reads {
 			results = append(results, readResultOf(keys[i], read))
 		}
-		keys = keys[size:]
+		keys = keys[count:]
+		if count < size {
+			size = count
+		} else {
+			size = min(2*size, txnOperationsMax)
+		}
 	}
 	return results, nil
 }

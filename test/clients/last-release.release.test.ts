@@ -36,6 +36,8 @@ const connect = (command: readonly string[], dir: string, { rpc }: NodeProcess):
   return driver.connect({ endpoints: [rpc], timeoutMs: 30_000 });
 };
 
+const KEEPING = { op: 'put', key: 'absent', value: '', keepTtl: true };
+
 /** The operations whose work has moved from the SDKs to the node, a watch and a lock. */
 const runOldProgram = async (old: Session, current: Session, { name, without }: TestedClient): Promise<void> => {
   const keys = range(1100).map((i) => `k${1000 + i}`);
@@ -61,10 +63,13 @@ const runOldProgram = async (old: Session, current: Session, { name, without }: 
     await old.call({ op: 'batch', atomic: true, operations: operations.slice(1) });
     const { error } = await old.send({ op: 'batch', atomic: true, operations });
     expect(error, name).toMatchObject(aboutKey(old, 'ALREADY_EXISTS', `${tag}second`));
+    const keeping = await old.send({ op: 'batch', atomic: true, operations: [operations[0], KEEPING] });
+    expect(keeping.error?.code, name).toBe('VERSION_MISMATCH');
   }
 
   await old.call({ op: 'put', key: 'a', value: 'kept', keepTtl: true });
   expect(await old.get('a'), name).toMatchObject({ value: 'kept', expiresAtMs: inHours(1) });
+  expect((await old.send(KEEPING)).error?.code, name).toBe('VERSION_MISMATCH');
   const steps = [
     { op: 'delete', key: keys[0] },
     { op: 'count', prefix: 'k' },

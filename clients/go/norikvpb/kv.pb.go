@@ -247,7 +247,7 @@ const (
 	TxnWrite_KIND_INCREMENT TxnWrite_Kind = 3
 	// Replaces the expiry of an existing key, and keeps its value and version.
 	TxnWrite_KIND_TOUCH TxnWrite_Kind = 4
-	// A put that keeps the key's expiry, and has no `ttl_ms`. An absent key is REASON_ABSENT.
+	// A put that keeps the key's expiry, and has no `ttl_ms`. An absent key is the error VERSION_MISMATCH.
 	TxnWrite_KIND_PUT_KEEP_TTL TxnWrite_Kind = 5
 	// A put that expires at `expires_at_ms`, and has no `ttl_ms`. If that time has passed, the put still replaces the
 	// old value, and the key is then absent. It needs feature level 16.
@@ -311,7 +311,7 @@ const (
 	TxnFailure_REASON_CHECK TxnFailure_Reason = 1
 	// The result of an increment is outside its bounds. `index` is a position in `writes`.
 	TxnFailure_REASON_BOUNDS TxnFailure_Reason = 2
-	// The key of a touch, or of a put that keeps its TTL, does not exist. `index` is a position in `writes`.
+	// The key of a touch does not exist. `index` is a position in `writes`.
 	TxnFailure_REASON_ABSENT TxnFailure_Reason = 3
 	// A range has changed, or the view can no longer show that it has not. `index` is a position in `unchanged`.
 	TxnFailure_REASON_CHANGED TxnFailure_Reason = 4

@@ -42,8 +42,12 @@ export const EXPIRIES: readonly CoordinationCase[] = [
         );
       }
       for (const checks of [[], [{ key: 'gone', absent: true }]]) {
-        const rejection = await db.txn({ checks, writes: [put('other'), { ...put('gone'), keepTtl: true }] });
-        expect(rejection).toEqual({ committed: false, reason: 'absent', index: 1, key: 'gone' });
+        const { error } = await db.send({
+          op: 'txn',
+          checks,
+          writes: [put('other'), { ...put('gone'), keepTtl: true }],
+        });
+        expect(error).toMatchObject(aboutKey(db, 'VERSION_MISMATCH', 'gone'));
       }
       expect(await db.call({ op: 'count', prefix: '' })).toEqual({ count: 0 });
     },

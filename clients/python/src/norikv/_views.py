@@ -48,7 +48,8 @@ def read_in_parts(keys: list[bytes], read: Callable[[list[bytes], bool], Plan[An
     size = TXN_OPERATIONS_MAX
     while part := keys[len(found) : len(found) + size]:
         reads = (yield from read(part, len(found) + size >= len(keys))).reads
-        if not 0 < (size := len(reads)) <= len(part):
+        if not 0 < (count := len(reads)) <= len(part):
             raise error("INTERNAL", "A node did not return the results of the first keys")
-        found += read_gets(part[:size], reads[:])
+        found += read_gets(part[:count], reads[:])
+        size = count if count < size else min(2 * size, TXN_OPERATIONS_MAX)
     return found

@@ -18,8 +18,6 @@ export const checkPrefix = (prefix: Bytes | undefined): void => {
 export const checkBounds = (range: ScanRange): void => {
   if ((range.start ?? range.end) === undefined) return;
   const [prefix, start = '', end] = [range.prefix, range.start, range.end].map((bound) => bound && binaryText(bound));
-  const low = range.startExclusive ? 'gt' : 'gte';
-  const high = range.endInclusive ? 'lte' : 'lt';
   const refuseBound = (name: string, bound: Uint8Array): never => {
     throw invalidKey(
       `${name} lacks the prefix, and so would select all of its keys or none. A bound is a whole key: put the prefix ` +
@@ -27,6 +25,6 @@ export const checkBounds = (range: ScanRange): void => {
       bound,
     );
   };
-  if (start !== '' && !start.startsWith(prefix!)) refuseBound(low, range.start!);
-  if (end && !end.startsWith(prefix!) && end !== successorOf(prefix!)) refuseBound(high, range.end!);
+  if (start !== '' && !start.startsWith(prefix!)) refuseBound('The lower bound', range.start!);
+  if (end && !end.startsWith(prefix!) && end !== successorOf(prefix!)) refuseBound('The upper bound', range.end!);
 };

@@ -30,8 +30,6 @@ interface Batch {
 /** What a run tells the node that opens its view, so that the node can queue it behind conflicting transactions. */
 export type QueueHints = Pick<TxnFields, 'run' | 'contended'>;
 
-const KEEP_TTL_OF_ABSENT_KEY =
-  'The key does not exist, so it has no TTL to keep, and nothing was written. To create the key, give it a TTL';
 const ALL_KEYS = new Uint8Array(0);
 
 /** The bytes that name a range's contention queue on the nodes. */
@@ -226,7 +224,6 @@ export class TransactRun {
       const message = 'The increment would leave its bounds, so nothing was written';
       return outOfRange(message, key, current, expiresAtMs, this.#host.scope.clock);
     }
-    if (kind === 'put') return new NoriError('VERSION_MISMATCH', KEEP_TTL_OF_ABSENT_KEY, keyDetail(key));
     const what = reason === 'check' ? 'A check does not hold' : 'The touched key does not exist';
     const code = kind === 'absent' ? 'ALREADY_EXISTS' : 'VERSION_MISMATCH';
     return new NoriError(code, `${what}, so nothing was written`, {

@@ -43,7 +43,7 @@ export const openedView = (response: TxnResultFields): Uint8Array => {
 export const entriesOf = (reads: readonly Read[]): (GetResult | undefined)[] =>
   reads.map((read) => read && toEntry(read.value as ResultBytes, read.version, read.expiresAtMs));
 
-/** Reads any number of keys. A node returns the results that fit, and later requests ask for no more than that. */
+/** Reads any number of keys. A node returns the results that fit. If all did, the next request asks for twice as many. */
 export const readInParts = async (
   keys: readonly Uint8Array[],
   send: (keys: readonly Uint8Array[], isLast: boolean) => Promise<TxnResultFields>,
@@ -52,10 +52,11 @@ export const readInParts = async (
   for (let size: number = LIMITS.txnOperationsMax; found.length < keys.length;) {
     const part = keys.slice(found.length, found.length + size);
     const response = await send(part, found.length + size >= keys.length);
-    size = response.ok ? response.reads.length : 0;
-    if (!response.ok || size === 0 || size > part.length)
+    const count = response.ok ? response.reads.length : 0;
+    if (!response.ok || count === 0 || count > part.length)
       throw new NoriError('INTERNAL', 'A node did not return the results of the first keys');
     found.push(...response.reads);
+    size = count < size ? count : Math.min(2 * size, LIMITS.txnOperationsMax);
   }
   return found;
 };

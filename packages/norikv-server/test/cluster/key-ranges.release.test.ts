@@ -139,7 +139,8 @@ test('the CLI lists, counts and deletes', async () => {
 
 test.each(['node', 'rest'])('%s: a killed leader changes neither the count nor what a watcher sees', async (name) => {
   const prefix = `killed ${name}:`;
-  const keys = await fill(prefix, 5000);
+  // A step removes up to 1,000 keys of each group, and the kill must come before the last one.
+  const keys = await fill(prefix, 30_000);
   const { shardLeaders, stores } = (await db.watchCluster().next()).value!;
   // REST goes through the first node.
   const leader: string = shardLeaders.map((at: number) => stores[at]?.nodeId).find((id?: string) => id && id !== 'n1');

@@ -1,6 +1,7 @@
 // Runs the puts and deletes that need a transaction, for every transport.
 import { LIMITS } from 'norikv-protocol';
-import { conditionFailed, invalid, keptTtlOfAbsentKey, operationProblem } from '../../core/requests/validation.js';
+import { keptTtlOfAbsentKey } from '../../core/proposals/txn-result.js';
+import { conditionFailed, invalid, operationProblem } from '../../core/requests/validation.js';
 import { type BatchWrite, batchTxn } from '../../domain/kv/batch-txn.js';
 import type { Txn, TxnResult } from '../../domain/kv/txn.js';
 import { NodeError } from '../../domain/node-error.js';
@@ -31,10 +32,8 @@ export const writeAsTxn = async (
   if (!result.ok) {
     const at = positionOf(result);
     const { ifAbsent, ifVersion } = writes[at]!;
-    const isCondition = result.reason === 'check' && (ifAbsent || ifVersion !== undefined);
-    throw isCondition
-      ? conditionFailed(ifAbsent, result.current, at, writes.length)
-      : keptTtlOfAbsentKey(at, writes.length);
+    if (!ifAbsent && ifVersion === undefined) throw keptTtlOfAbsentKey(at);
+    throw conditionFailed(ifAbsent, result.current, at, writes.length);
   }
   for (const [at, { version, existed }] of resultsOf(result).entries()) {
     sink.written(writes[at]!.tag, version.term, version.index, existed);

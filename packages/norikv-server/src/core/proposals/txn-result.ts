@@ -62,6 +62,14 @@ const ERRORS: Readonly<Record<TxnError['reason'], (index: number, txn: Txn) => N
     ),
 };
 
+/** An error and no rejection, as it is for a single put. */
+export const keptTtlOfAbsentKey = (writeIndex: number): NodeError =>
+  new NodeError(
+    'VERSION_MISMATCH',
+    'The key does not exist, so it has no TTL to keep, and nothing was written. To create the key, give it a TTL.',
+    { writeIndex },
+  );
+
 /** A put whose expiry had passed is stored with a delete's result, whose expiry of 0 would read as "never". */
 const withGivenExpiries = ({ writes }: Txn, success: TxnSuccess): TxnSuccess => ({
   ...success,
@@ -81,6 +89,6 @@ export const resultOfVerdict = (txn: Txn, verdict: TxnVerdict): TxnResult | Node
   if (verdict.reason !== 'check' || verdict.index < txn.checks.length) return verdict;
   const at = verdict.index - txn.checks.length;
   const puts = writesToCheck(txn);
-  if (at < puts.length) return { ...verdict, reason: 'absent', index: puts[at]! };
+  if (at < puts.length) return keptTtlOfAbsentKey(puts[at]!);
   return { ...verdict, reason: 'changed', index: at - puts.length };
 };

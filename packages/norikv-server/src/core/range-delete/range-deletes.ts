@@ -185,7 +185,7 @@ export class RangeDeletes {
       for (let at = 0, size = keys.length; at < keys.length;) {
         const some = keys.slice(at, at + size).map(({ key }) => key);
         const { reads } = await readFirstKeys(some, read);
-        size = reads.length;
+        size = 2 * reads.length;
         for (const found of reads) {
           if (found?.version.index !== keys[at]!.version.index) changed.add(at);
           at++;

@@ -21,14 +21,6 @@ export const conditionFailed = (
 };
 
 /** For a put that keeps the TTL, at this position of its batch. */
-export const keptTtlOfAbsentKey = (at: number, count: number): NodeError =>
-  new NodeError(
-    'VERSION_MISMATCH',
-    'The key does not exist, so it has no TTL to keep, and nothing was written. To create the key, give it a TTL' +
-      `${count === 1 ? '' : ` (operation ${at} of the batch)`}.`,
-    { writeIndex: at },
-  );
-
 export const crossShard = (): NodeError =>
   new NodeError('CROSS_SHARD', 'All keys of a forwarded batch must be in one shard.');
 

@@ -14,7 +14,14 @@ import type {
 } from '../../../src/ports/kv.js';
 import { BUILDS } from '../cluster/builds.js';
 import { clientAddress, type SharedState } from '../cluster/simulated-node.js';
-import { nodeTxnOf, sendSdkTxn, type TextTxn, type TextTxnResult, textResultOf } from './txn-requests.js';
+import {
+  nodeTxnOf,
+  sendSdkTxn,
+  type TextTxn,
+  type TextTxnResult,
+  type TextWrite,
+  textResultOf,
+} from './txn-requests.js';
 import { plainWatch, sdkWatch, type WatchRequest, type WatchStream } from './watch-streams.js';
 
 export type Request =
@@ -115,6 +122,10 @@ const REFUSALS: ReadonlySet<string> = new Set(['VERSION_MISMATCH', 'ALREADY_EXIS
 /** An attempt that failed with one of these may have been applied. */
 const AMBIGUOUS: ReadonlySet<string> = new Set(['COMMIT_TIMEOUT']);
 
+/** A transaction fails with such an error if the key of a put that keeps its TTL is absent. */
+const refusalOf = ({ kind }: Request, index: number): Result =>
+  kind === 'txn' ? { kind: 'rejected', reason: 'absent', index, current: undefined } : { kind: 'refused' };
+
 export const connectClient = async (shared: SharedState, process: Process): Promise<NoriClient> => {
   const options: NoriClientOptions = { endpoints: shared.nodeIds.map(clientAddress), timeoutMs: TIMEOUT_MS };
   const { connect } = shared.net.of(process);
@@ -159,7 +170,10 @@ export const sdkRequester = async (shared: SharedState, process: Process): Promi
         return await execute(request, ms);
       } catch (error) {
         if (!(error instanceof NoriError)) throw error;
-        if (REFUSALS.has(error.code)) return { kind: 'refused' };
+        if (REFUSALS.has(error.code)) {
+          const isCause = ({ key }: TextWrite): boolean => key === Buffer.from(error.details.key ?? '').toString();
+          return refusalOf(request, request.txn?.writes?.findIndex(isCause));
+        }
         if (error.code === 'OUTCOME_UNKNOWN') return { kind: 'unknown' };
         if (isExpectedError(error.code)) return { kind: 'failed' };
         throw new Error(`${process.name} received ${error.code}: ${error.message}`, { cause: error });
@@ -290,7 +304,7 @@ export class PlainRequester implements Requester {
       if (isDefinite) this.#leaders.set(shard, node);
       if (result.kind !== 'error') return result;
       const { code, leader, message } = result.error;
-      if (isDefinite) return { kind: 'refused' };
+      if (isDefinite) return refusalOf(request, result.error.writeIndex);
       if (code === 'OUTCOME_UNKNOWN') return { kind: 'unknown' };
       if (AMBIGUOUS.has(code)) mayBeApplied = true;
       else if (!isExpectedError(code)) {

@@ -988,7 +988,7 @@ export enum TxnWrite_Kind {
   TOUCH = 4,
 
   /**
-   * A put that keeps the key's expiry, and has no `ttl_ms`. An absent key is REASON_ABSENT.
+   * A put that keeps the key's expiry, and has no `ttl_ms`. An absent key is the error VERSION_MISMATCH.
    *
    * @generated from enum value: KIND_PUT_KEEP_TTL = 5;
    */
@@ -1132,7 +1132,7 @@ export enum TxnFailure_Reason {
   BOUNDS = 2,
 
   /**
-   * The key of a touch, or of a put that keeps its TTL, does not exist. `index` is a position in `writes`.
+   * The key of a touch does not exist. `index` is a position in `writes`.
    *
    * @generated from enum value: REASON_ABSENT = 3;
    */

@@ -13,7 +13,7 @@ public final class TxnFailure {
     CHECK,
     /** An {@link Increment} would end below its minimum or above its maximum. */
     BOUNDS,
-    /** The key of a {@link Touch}, or of a put with {@link Put#keepTtl}, does not exist. */
+    /** The key of a {@link Touch} does not exist. */
     ABSENT
   }
 

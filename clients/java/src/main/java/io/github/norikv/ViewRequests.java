@@ -31,9 +31,10 @@ final class ViewRequests {
       var part = keys.subList(found.size(), end);
       TxnResponse response = send.apply(
           TxnRequest.newBuilder().addAllReads(part).setGetMany(end == keys.size() ? last : GetMany.GET_MANY_KEEP));
-      size = response.getReadsCount();
-      if (size == 0 || size > part.size()) throw TxnCodec.malformed("it lacks the results of the first keys");
-      for (int i = 0; i < size; i++) found.add(TxnCodec.entryOf(part.get(i), response.getReads(i)));
+      int count = response.getReadsCount();
+      if (count == 0 || count > part.size()) throw TxnCodec.malformed("it lacks the results of the first keys");
+      for (int i = 0; i < count; i++) found.add(TxnCodec.entryOf(part.get(i), response.getReads(i)));
+      size = count < size ? count : Math.min(2 * size, TxnCodec.OPERATIONS_MAX);
     }
     return found;
   }

@@ -2,7 +2,7 @@
 // polynomial at two secret points instead, so a client cannot choose keys that collide.
 import { withPresenceChecks } from '../../domain/kv/keep-ttl.js';
 import type { WriteOperation } from '../../domain/kv/operation.js';
-import type { Txn } from '../../domain/kv/txn.js';
+import { isCheckedDelete, type Txn } from '../../domain/kv/txn.js';
 
 /** The greatest prime below 2^26, so that the product of two residues is an exact number. */
 export const HASH_PRIME = 67_108_859;
@@ -39,7 +39,11 @@ const evaluate = ({ operations, txn }: KeyedRequest, point: number): number => {
   // A request and its logged form must have the same hash.
   const { checks } = withPresenceChecks(txn);
   hash = append(hash, point, checks.length);
-  for (const { key } of checks) hash = appendKey(hash, point, key);
+  for (let at = 0; at < checks.length; at++) {
+    // No key is empty, so a length of 0 can stand for the key of the write.
+    const isOfWrite = at < writes.length && isCheckedDelete(txn, at);
+    hash = isOfWrite ? append(hash, point, 0) : appendKey(hash, point, checks[at]!.key);
+  }
   hash = append(hash, point, txn.reads.length);
   for (const key of txn.reads) hash = appendKey(hash, point, key);
   return hash;

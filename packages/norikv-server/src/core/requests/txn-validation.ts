@@ -15,6 +15,7 @@ import {
   txnBytes,
 } from '../../domain/kv/txn.js';
 import { NodeError } from '../../domain/node-error.js';
+import { compareKeys } from '../scan/scan-range.js';
 import type { Router } from './router.js';
 import { invalid, keyProblem, ttlProblem, valueProblem, versionProblem } from './validation.js';
 
@@ -65,7 +66,8 @@ export const listProblem = <T>(
 };
 
 const duplicateProblem = (writes: readonly TxnWrite[]): NodeError | undefined => {
-  if (writes.length < 2) return undefined;
+  // Keys in ascending order, as a range delete has them, need no map.
+  if (writes.every(({ key }, at) => at === 0 || compareKeys(writes[at - 1]!.key, key) < 0)) return undefined;
   const positions = new Map<string, number>();
   for (let i = 0; i < writes.length; i++) {
     const key = keyText(writes[i]!.key);

@@ -58,7 +58,7 @@ const ALONE: readonly string[] = [
 ];
 
 /** Simulations that use every core. Their timeouts allow for long stretches without any processor time. */
-const BACKGROUND: readonly string[] = ['/raft.mutants.', '/simulation/profiles.integration.', '/cluster.mutants.'];
+const BACKGROUND: readonly string[] = ['/raft.mutants.', '/simulation/features.integration.', '/cluster.mutants.'];
 
 /** Files of later tiers that keep a core busy, such as those that build or install packages. */
 const PER_CORE: readonly string[] = [

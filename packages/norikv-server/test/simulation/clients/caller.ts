@@ -17,12 +17,8 @@ import {
   TIMEOUT_MS,
   type Version,
 } from './requesters.js';
-import { TXN_PREFIX } from './txn-requests.js';
 import type { WatchRequest, WatchStream } from './watch-streams.js';
 
-const PADDING_MAX = 16 * 1024;
-/** With small tables, a block still holds several values. */
-const SMALL_PADDING_MAX = 1024;
 const LARGE_SHARE = 0.04;
 /** With its label, a value stays within the limit of 1 MiB. */
 const LARGE_PADDING_MAX = 1024 * 1024 - 32;
@@ -43,6 +39,9 @@ const RESULTS: Readonly<Record<Request['kind'], readonly Result['kind'][]>> = {
 const CLOCK_STEP_MS = 1;
 
 export type HistoryOperation = Operation<RegisterInput, RegisterOutput>;
+
+/** Whether a key is written only by single puts and deletes, and does not expire within a run. */
+export const isRecorded = (key: string): boolean => /^\{(s|chain )\d+\}( fresh \d+|\d*)$/.test(key);
 
 /** A put or delete, whatever its outcome. */
 export interface RecordedWrite {
@@ -221,16 +220,15 @@ export class Caller {
 
   /** Most values are small. Some are padded, to fill memtables and logs. */
   #freshValue(): string {
-    const isLarge = this.#shared.profile.hasLargeValues === true && this.#rng.chance(LARGE_SHARE);
-    const isPadded = this.#shared.profile.scenario === undefined && this.#rng.chance(0.2);
-    const paddingMax = this.#shared.profile.hasSmallTables ? SMALL_PADDING_MAX : PADDING_MAX;
-    const padding = isLarge ? this.#rng.int(LARGE_PADDING_MAX) : isPadded ? this.#rng.int(paddingMax) : 0;
+    const { has, paddingMax } = this.#shared.profile;
+    const isLarge = has.largeValues && this.#rng.chance(LARGE_SHARE);
+    const padding = this.#rng.int(isLarge ? LARGE_PADDING_MAX : this.#rng.chance(0.2) ? paddingMax : 1);
     return `${this.name}.${++this.#values}${'.'.repeat(padding)}`;
   }
 
   /** Some requests get a short timeout, which leaves their outcome unknown, and some are not retried. */
   async send(given: Request): Promise<Result> {
-    const isUnsafe = this.#shared.profile.stopsClocks && 'consistency' in given && given.consistency === 'lease';
+    const isUnsafe = this.#shared.profile.has.stoppedClocks && 'consistency' in given && given.consistency === 'lease';
     const request: Request = isUnsafe ? { ...given, consistency: 'linearizable' } : given;
     const ms = this.#rng.chance(0.2) ? this.#rng.range(500, 2000) : TIMEOUT_MS;
     const callAt = this.nowMs();
@@ -251,10 +249,8 @@ export class Caller {
   }
 
   #recordWrite(request: Request, result: Result, callAt: number): void {
-    const { takesBackups, repairsItself } = this.#shared.profile;
-    if (!(takesBackups || repairsItself) || (request.kind !== 'put' && request.kind !== 'delete')) return;
-    const { key } = request;
-    if (key.startsWith(TXN_PREFIX)) return;
+    const { key, kind } = request;
+    if ((kind !== 'put' && kind !== 'delete') || !isRecorded(key)) return;
     this.#shared.writes.push({
       key,
       group: this.#shared.router.groupOf(new TextEncoder().encode(key)),

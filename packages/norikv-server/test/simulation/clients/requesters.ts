@@ -327,7 +327,7 @@ export class PlainRequester implements Requester {
   /** In a slow-follower scenario the load must keep its rate, so it avoids the node that is down. */
   #anyNode(): string {
     const { nodeIds, nodeOf, profile } = this.#shared;
-    const up = profile.scenario === undefined ? [] : nodeIds.filter((id) => nodeOf(id)!.isUp);
+    const up = profile.sizeDivisor === 1 ? [] : nodeIds.filter((id) => nodeOf(id)!.isUp);
     return this.#rng.pick(up.length > 0 ? up : nodeIds);
   }
 

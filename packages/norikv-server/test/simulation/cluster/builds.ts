@@ -7,6 +7,7 @@ import { resolveOptions } from '../../../../norikv-client/src/options.js';
 import { Readiness } from '../../../src/adapters/requests/readiness.js';
 import { ClientPort } from '../../../src/adapters/rpc/client-port.js';
 import { RequestMetrics } from '../../../src/adapters/telemetry/request-metrics.js';
+import { NodeError } from '../../../src/domain/node-error.js';
 import { startNodeOn } from '../../../src/node.js';
 import { createAccess } from '../../../src/wiring/listeners.js';
 import { recordAppliesOf } from './applied-log.js';
@@ -27,6 +28,13 @@ const current = {
 
 /** The released build has none of the simulation's patches. */
 export const BUILDS: { current: typeof current; released?: typeof current } = { current };
+
+// The released build has a class of its own, which the oracles must accept too.
+Object.defineProperty(NodeError, Symbol.hasInstance, {
+  value(error: Error | undefined): boolean {
+    return this === NodeError ? error?.name === 'NodeError' : Function.prototype[Symbol.hasInstance].call(this, error);
+  },
+});
 
 /** @param file from `buildReleasedNode` */
 export const loadReleased = async (file: string): Promise<void> => {

@@ -1,4 +1,4 @@
-// The first start of a simulated cluster: `norikv init`, which some profiles interrupt, repeat and send to two nodes.
+// The first start of a simulated cluster: `norikv init`, which some runs interrupt, repeat and send to two nodes.
 import type { Rng } from 'nori-testkit';
 import { IDENTITY_FILE } from '../../../src/domain/cluster/identity-file.js';
 import type { Simulation } from '../runner/simulation.js';
@@ -20,7 +20,7 @@ const request = async (sim: Simulation, node: SimulatedNode, waitMs: number): Pr
   return Promise.race([response.catch(() => undefined), ended.then(() => undefined)]);
 };
 
-const hasCluster = async ({ disk }: SimulatedNode): Promise<boolean> => {
+const hasCluster = async ({ files: disk }: SimulatedNode): Promise<boolean> => {
   const path = `${DATA_DIR}/${IDENTITY_FILE}`;
   if ((await disk.stat(path)) === undefined) return false;
   const file = await disk.open(path, 'read');
@@ -53,9 +53,10 @@ const interrupt = async (sim: Simulation, rng: Rng): Promise<void> => {
 /** Starts the initial members, and resolves when they serve. @throws Error if requests report different clusters */
 export const initialize = async (sim: Simulation, rng: Rng): Promise<void> => {
   const { nodes, profile } = sim;
-  if (profile.interruptsInit && nodes.length > 1) await interrupt(sim, rng);
+  const isReleased = sim.shared.installed.size > 0;
+  if (profile.interruptsInit && !isReleased && nodes.length > 1) await interrupt(sim, rng);
   const started = Promise.all(nodes.map((node) => node.start()));
-  const asked = profile.upgrades ? nodes : Array.from({ length: rng.range(1, 2) }, () => rng.pick(nodes));
+  const asked = isReleased ? nodes : Array.from({ length: rng.range(1, 2) }, () => rng.pick(nodes));
   const ids = await Promise.all(asked.map((node) => request(sim, node, WAIT_MS)));
   if (new Set(ids.filter(Boolean)).size > 1) throw new Error(`The requests created two clusters: ${ids.join(', ')}`);
   await started;

@@ -22,6 +22,19 @@ export const historyKeyIn = (sim: Simulation, group: GroupId, prefix: string): s
   for (let i = 0; ; i++) if (groupOf(sim, `{${i}}`) === group) return `${prefix}${group}.{${i}}.`;
 };
 
+/** Writes to each group, and retries for as long as other faults can last. @throws Error if a write keeps failing */
+export const writeToEach = (sim: Simulation, groups: readonly GroupId[], prefix: string): Promise<unknown> =>
+  Promise.all(
+    groups.map((group) => {
+      const [caller, key] = [sim.newCaller('forwarded'), keyIn(sim, group, prefix)];
+      return sim.eventually(CATCH_UP_MS, async () =>
+        (await caller.send({ kind: 'put', key, value: 'x' })).kind === 'written'
+          ? undefined
+          : `Group ${group} takes no write (${prefix})`,
+      );
+    }),
+  );
+
 /** Undefined: the node is down or starting, or has no replica of the group. */
 export const raftStatus = (node: SimulatedNode, group: GroupId) =>
   node.parts?.opened.log.control(group)?.group.status();

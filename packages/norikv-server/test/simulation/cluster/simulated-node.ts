@@ -1,6 +1,6 @@
 // A simulated node: the code of `norikv start` on an in-memory disk and simulated sockets. It has no HTTP port, and its
 // gossip is a model.
-import type { TimerHandle } from 'nori-io';
+import { encryptedFileSystem, type FileSystem, type TimerHandle } from 'nori-io';
 import { MemoryFileSystem } from 'nori-io/memory';
 import { inlineExecutor, type TaskExecutor } from 'nori-lsm';
 import type { MetricRegistry } from 'nori-observe';
@@ -24,10 +24,8 @@ import type { StartedParts } from '../../../src/wiring/services.js';
 import { KEY_A, KEY_B } from '../../encryption-keys.js';
 import type { RecordedWrite } from '../clients/caller.js';
 import type { Version } from '../clients/requesters.js';
-import { DISK_BYTES } from '../features/replication/slow-follower.js';
-import { RANGE_DELETE_KEYS } from '../features/scans/range-deletes.js';
 import type { Splits } from '../features/splits/splits.js';
-import type { Profile } from '../runner/profiles.js';
+import type { Profile } from '../runner/profile.js';
 import { BUILDS } from './builds.js';
 import { type GossipEndpoints, startGossip } from './gossip.js';
 import { type ClockSpread, NodeClock } from './node-clock.js';
@@ -41,8 +39,6 @@ const CONCURRENT_READS = 8;
 /** Between two health checks, as in a real process. */
 const HEALTH_INTERVAL_MS = 2000;
 const KIB = 1024;
-/** Each process draws one, so that a log reaches back to the previous backup on some replicas and not on others. */
-const HISTORY_BYTES = [0, 0, 64 * KIB, 4096 * KIB];
 const COMPRESSIONS = ['auto', 'lz4', 'none'] as const;
 const SCRUB_RATES = [0, 0, 32 * KIB];
 export const DATA_DIR = '/data/node';
@@ -52,7 +48,7 @@ const PORTS = { rpc: 7447, peer: 7448, gossip: 7946, http: 8080 };
 export interface NodeObserver {
   onStarted(node: SimulatedNode): void;
   /** The process has failed without an injected crash. */
-  onExit(node: SimulatedNode, error: Error): void;
+  onExit?(node: SimulatedNode, error: Error): void;
   /** The process is about to be killed, as each one is at the end of a run. */
   onKill?(node: SimulatedNode): void;
   onTaskFailed?(kind: Parameters<TaskExecutor['run']>[0]['kind'], error: unknown): void;
@@ -73,15 +69,14 @@ export interface SharedState {
   readonly count: (event: 'pipeline upgraded') => void;
   /** The version that callers have seen of each value, by its label. */
   readonly versions: Map<string, string>;
-  /** Recorded only in profiles that take backups or repair themselves. */
+  /** The puts and deletes of the keys that `isRecorded` selects. */
   readonly writes: RecordedWrite[];
   /** The initial members. */
   readonly founders: readonly string[];
   /** By host: what its next processes run. Default: this build, without a hold. */
   readonly installed: Map<string, { readonly isReleased: boolean; readonly hold: number }>;
-  readonly leaderPlacement: NodeConfig['leaderPlacement'];
-  /** Tables are read asynchronously, and the block cache holds almost nothing. */
-  readonly hasColdReads: boolean;
+  /** The keys of the next process, of which it encrypts with the first. Default: none. */
+  encryptionKeys?: () => readonly string[];
   /** The number of Raft groups at the bootstrap. */
   readonly groups: number;
   /** The current members. */
@@ -89,8 +84,8 @@ export interface SharedState {
   readonly nodeOf: (nodeId: string) => SimulatedNode | undefined;
   /** The largest offsets that the nodes' wall clocks have had so far. */
   readonly clocks: ClockSpread;
-  /** Watches every process of every node. */
-  readonly observer: NodeObserver | undefined;
+  /** They watch every process of every node. */
+  readonly observers: NodeObserver[];
   /** Receives the nodes' logs. */
   readonly logger?: Logger;
 }
@@ -102,10 +97,7 @@ const hostName = (nodeId: string): string => nodeId.replace('~', '_');
 export const clientAddress = (nodeId: string): string => `${hostName(nodeId)}:${PORTS.rpc}`;
 
 /** `join` lists the initial members for an initial member, and the current members for a later node. */
-const configOf = (
-  node: SimulatedNode,
-  { founders, groups, nodeIds, profile, leaderPlacement, hasColdReads }: SharedState,
-): NodeConfig => {
+const configOf = (node: SimulatedNode, { founders, groups, nodeIds, profile }: SharedState): NodeConfig => {
   const { nodeId, host, zone, isFounder } = node;
   const others = nodeIds.filter((id) => id !== nodeId);
   const at = (port: number) => ({ host: hostName(host), port });
@@ -127,15 +119,8 @@ const configOf = (
     logLevel: 'silent',
     logFormat: 'json',
     drainTimeoutMs: 1000,
-    replaceAfterMs: profile.replaceAfterMs ?? 30_000,
     replicationGroups: groups,
-    leaderPlacement,
     ...profile.settings,
-    memtableBytes: profile.ages ? 1024 * KIB : profile.hasSmallTables ? 16 * KIB : 64 * KIB,
-    blockCacheBytes: profile.hasSmallTables ? 2 * KIB : profile.hasSlowReads || hasColdReads ? 8 * KIB : 256 * KIB,
-    // Smaller than a memtable, so that premature log truncation loses data.
-    logSegmentBytes: 16 * KIB,
-    ballastBytes: profile.ballastBytes ?? 0,
     fsync: 'batch',
     allowedHosts: [],
   };
@@ -174,13 +159,15 @@ export class SimulatedNode {
   readonly #rng: Rng;
   #fs: MemoryFileSystem;
   #current: NodeProcess | undefined;
-  #wallOffsetMs = 0;
+  /** The two parts of its wall clock's offset: the sum of its jumps, and what {@link setWrongClock} has set. */
+  #jumpedMs = 0;
+  wrongClockMs = 0;
   #starts = 0;
   /** The delay before each flush or compaction task. */
   #tableMs = 0;
   /** Added to each sync. */
   #syncMs = 0;
-  /** Added to the longest duration of a table read, in profiles with slow reads. */
+  /** Added to the longest duration of a table read, in runs with cold reads. */
   #readMs = 0;
   /** Sees each frame that arrives from a peer. */
   onFrame: ((frame: Uint8Array) => void) | undefined;
@@ -196,9 +183,9 @@ export class SimulatedNode {
   onUsers: ((users: NodeUsers) => void) | undefined;
   /** Sees the admission of each process before its first client. */
   onAdmission: ((admission: Admission) => void) | undefined;
-  /** A refused upgrade is no failure of the run. */
-  mayBeRefused = false;
-  /** The next process starts without the encryption key that its profile gives it. */
+  /** A fault expects its process to stop by itself. */
+  mayExit = false;
+  /** The next process starts without the encryption key that its run gives it. */
   forgetsKey = false;
   /** Its counters show an event loop that is saturated by reads. */
   isOverloaded = false;
@@ -215,7 +202,7 @@ export class SimulatedNode {
     this.#rng = rng;
     this.host = nodeId;
     this.isFounder = shared.founders.includes(nodeId);
-    this.#fs = fs ?? new MemoryFileSystem(shared.profile.scenario === undefined ? {} : { capacityBytes: DISK_BYTES });
+    this.#fs = fs ?? new MemoryFileSystem({ capacityBytes: shared.profile.diskBytes });
   }
 
   get isUp(): boolean {
@@ -248,6 +235,11 @@ export class SimulatedNode {
   /** A crash replaces the disk by what has survived. */
   get disk(): MemoryFileSystem {
     return this.#fs;
+  }
+
+  /** The disk with its files decrypted. */
+  get files(): FileSystem {
+    return this.#shared.encryptionKeys ? encryptedFileSystem(this.#fs, ['plaintext', KEY_A, KEY_B]) : this.#fs;
   }
 
   /** Powers the node off and gives it another disk. @returns the previous one */
@@ -290,10 +282,10 @@ export class SimulatedNode {
     const current = this.#newProcess();
     const { clock } = current;
     const fs = this.#fs;
-    const { logger, observer, splits } = this.#shared;
+    const { logger, observers, splits } = this.#shared;
     fs.onOperation = (operation) => {
       const { kind, path } = operation;
-      if (kind === 'unlink' && !clock.hasEnded) observer?.onUnlink?.(this, path);
+      if (kind === 'unlink' && !clock.hasEnded) for (const observer of observers) observer.onUnlink?.(this, path);
       const struck = clock.hasEnded ? undefined : splits?.onOperation(this, operation);
       if (struck !== undefined || (kind !== 'datasync' && kind !== 'sync-dir')) return struck;
       // Syncs take time, so that a crash can interrupt them.
@@ -304,9 +296,9 @@ export class SimulatedNode {
         }),
       );
     };
-    const { profile, hasColdReads } = this.#shared;
+    const { profile } = this.#shared;
     // Asynchronous reads meet corruption in other code than synchronous ones.
-    const hasSlowReads = profile.hasSlowReads || hasColdReads || (profile.hasSmallTables && this.#rng.chance(0.25));
+    const hasSlowReads = profile.hasColdReads || (profile.has.smallTables && this.#rng.chance(0.25));
     if (hasSlowReads) {
       fs.onRead = (path) =>
         path.endsWith('.sst') || path.endsWith('.keys')
@@ -317,26 +309,26 @@ export class SimulatedNode {
     const run: typeof executor.run = async (task) => {
       if (this.#tableMs > 0) await new Promise<void>((resolve) => clock.setTimer(this.#tableMs, resolve));
       const result = executor.run(task);
-      if (observer !== undefined) result.catch((error: unknown) => observer.onTaskFailed?.(task.kind, error));
+      for (const observer of observers) result.catch((error: unknown) => observer.onTaskFailed?.(task.kind, error));
       return result;
     };
-    const histories = profile.historyBytes ?? (profile.takesBackups ? HISTORY_BYTES : undefined);
-    const historyBytes = histories === undefined ? 0 : this.#rng.pick(histories);
+    const historyBytes = this.#rng.pick(profile.historyBytes);
     // Without the scrub, corruption stays hidden until something else meets it.
-    const scrub = profile.hasSmallTables && { scrubBytesPerSecond: this.#rng.pick(SCRUB_RATES), scrubIntervalMs: 3000 };
-    // Nodes differ in their compression, and change it at restarts. The disk of an ageing node is judged by its values.
-    const compression = profile.ages
-      ? 'none'
-      : COMPRESSIONS[(this.#starts++ + this.nodeId.charCodeAt(1)) % COMPRESSIONS.length];
+    const scrub = profile.has.smallTables && {
+      scrubBytesPerSecond: this.#rng.pick(SCRUB_RATES),
+      scrubIntervalMs: 3000,
+    };
+    // Nodes differ in their compression, and change it at restarts.
+    const compression =
+      profile.settings.compression ?? COMPRESSIONS[(this.#starts++ + this.nodeId.charCodeAt(1)) % COMPRESSIONS.length];
     const { isReleased, hold: holdFeatureLevel } = this.#shared.installed.get(this.nodeId.split('~')[0]) ?? {};
     const build = isReleased ? BUILDS.released! : BUILDS.current;
     const config = { ...configOf(this, this.#shared), historyBytes, holdFeatureLevel, compression, ...scrub };
-    const fixedKeys = profile.encrypts && !this.forgetsKey ? [KEY_A] : undefined;
     const serving = build
       .startNodeOn(this.#host(current, build), config, {
         logger: logger ?? silentLogger,
         fs,
-        encryptionKeys: profile.changesKeys ? [this.#rng.pick([KEY_A, KEY_B, 'plaintext']), KEY_A, KEY_B] : fixedKeys,
+        encryptionKeys: this.forgetsKey ? undefined : this.#shared.encryptionKeys?.(),
         clock,
         random: () => this.#rng.next(),
         randomBytes: (length) => this.#rng.bytes(length),
@@ -360,7 +352,7 @@ export class SimulatedNode {
     for (const [name, value] of Object.entries(this.residency)) Object.defineProperty(storage, name, { value });
     if (this.#current !== current) return;
     this.#shared.splits?.onStarted(this);
-    if (this.parts !== undefined) this.#shared.observer?.onStarted(this);
+    if (this.parts !== undefined) for (const observer of this.#shared.observers) observer.onStarted(this);
   }
 
   troubledCopies() {
@@ -368,7 +360,7 @@ export class SimulatedNode {
   }
 
   #newProcess(): NodeProcess {
-    const clock = new NodeClock(this.#shared.clock, this.#wallOffsetMs);
+    const clock = new NodeClock(this.#shared.clock, this.#jumpedMs + this.wrongClockMs);
     let end!: () => void;
     const ended = new Promise<void>((resolve) => {
       end = resolve;
@@ -397,7 +389,7 @@ export class SimulatedNode {
   #fail(current: NodeProcess, error: Error): void {
     if (this.#current !== current) return;
     this.failure = error;
-    this.#shared.observer?.onExit(this, error);
+    if (!this.mayExit) for (const observer of this.#shared.observers) observer.onExit?.(this, error);
   }
 
   #host(current: NodeProcess, build: typeof BUILDS.current): InspectingHost {
@@ -406,8 +398,8 @@ export class SimulatedNode {
     const { clock, process } = current;
     const own = net.of(process);
     return {
-      automaticSplitMs: profile.splits?.automaticMs,
-      limits: profile.callers.erase ? { ...profile.budgets, rangeDeleteKeys: RANGE_DELETE_KEYS } : profile.budgets,
+      automaticSplitMs: profile.choices.splits?.automaticMs,
+      limits: profile.limits,
       inspect: (parts) => {
         current.parts = parts;
         current.isRestarting = current.running !== undefined;
@@ -502,9 +494,7 @@ export class SimulatedNode {
           look({ lateMs: 0, cpuSeconds: 0, memoryBytes: 0 });
           timer = clock.setTimer(HEALTH_INTERVAL_MS, check);
         };
-        // Health checks cost CPU time, and only these profiles need them.
-        const { hasWrongClocks, takesBackups, hasViews, ages, scenario } = profile;
-        if (hasWrongClocks || takesBackups || hasViews || ages || scenario !== undefined) check();
+        if (profile.checksHealth) check();
         return () => timer?.cancel();
       },
     };
@@ -514,7 +504,7 @@ export class SimulatedNode {
   kill(power: boolean): void {
     const current = this.#current;
     if (current === undefined) return;
-    this.#shared.observer?.onKill?.(this);
+    for (const observer of this.#shared.observers) observer.onKill?.(this);
     this.harmedAtMs = Math.max(this.harmedAtMs, this.#shared.clock.monotonic());
     current.clock.end();
     this.#current = undefined;
@@ -621,26 +611,30 @@ export class SimulatedNode {
     this.#current?.clock.resume(this.#rng);
   }
 
-  get hasWrongClock(): boolean {
-    return this.#wallOffsetMs !== 0;
-  }
-
-  /** Sets the clock far from the right time, which the other nodes must mask; 0 corrects it. */
+  /** Sets the clock far from the right time, which the other nodes must mask; 0 corrects that. */
   setWrongClock(offsetMs: number): void {
     this.#shared.clocks.noteWrongMinority();
-    this.#current?.clock.jumpWallTime(offsetMs - this.#wallOffsetMs);
-    this.#wallOffsetMs = offsetMs;
+    this.#current?.clock.jumpWallTime(offsetMs - this.wrongClockMs);
+    this.wrongClockMs = offsetMs;
   }
 
   /** Any number of clocks may jump like this: the oracles of expiry allow for the whole jump. */
   jumpWallTime(deltaMs: number): void {
-    this.#wallOffsetMs += deltaMs;
-    this.#shared.clocks.note(this.#wallOffsetMs);
+    this.#jumpedMs += deltaMs;
+    this.#shared.clocks.note(this.#jumpedMs);
     this.#current?.clock.jumpWallTime(deltaMs);
   }
 
-  /** Undoes all jumps. Unlike `setWrongClock(0)`, it does not widen the tolerance of the expiry oracles. */
+  get hasJumped(): boolean {
+    return this.#jumpedMs !== 0;
+  }
+
+  undoJumps(): void {
+    this.jumpWallTime(-this.#jumpedMs);
+  }
+
   correctClock(): void {
-    this.jumpWallTime(-this.#wallOffsetMs);
+    this.undoJumps();
+    if (this.wrongClockMs !== 0) this.setWrongClock(0);
   }
 }

@@ -1,32 +1,9 @@
-// The faults that the simulation injects. Each draws its parameters from its own seed.
+// The general faults, which any run may have. Each ends by itself within seconds, whatever other faults do.
 import type { Rng } from 'nori-testkit';
 import { DELAY_MAX_MS, HELD_MS_MAX } from 'nori-testkit';
-import type { Caller } from '../clients/caller.js';
 import { shardOf } from '../clients/requesters.js';
-import { cutsAtDeposedLeader, linksStutter } from '../features/backups/backups.js';
-import { failoversTimed } from '../features/failover/failover-times.js';
-import { IMPAIRMENT_FAULTS } from '../features/failover/impaired-nodes.js';
-import { crashFeigned } from '../features/failover/leases.js';
-import { disksFilled } from '../features/full-disks.js';
-import { CORRUPTION_FAULTS } from '../features/repair/corruption.js';
-import { WIPE_FAULTS } from '../features/repair/wiped-disks.js';
-import { keyFilesDamaged, keyFilesTorn } from '../features/scans/scan-indexes.js';
-import { nodeJoined } from '../features/splits/splits.js';
-import { TOPOLOGY_FAULTS } from '../features/topology/topology.js';
-import { WORKER_FAULTS } from '../features/topology/workers.js';
-import { twoNodesDead, zoneLost } from '../features/topology/zones.js';
-import { CROSS_GROUP_FAULTS } from '../features/transactions/cross-group.js';
-import { writesOvertaken } from '../features/transactions/overtaken-writes.js';
-import { txnsAtDeposedLeader, txnsContended } from '../features/transactions/transactions.js';
-import { VIEW_FAULTS } from '../features/views/view-schedules.js';
-import { linkBroken } from '../features/watch/broken-link.js';
-import { consumerStalled, sweepsLate } from '../features/watch/lagging-watches.js';
-import { bootedWithoutAgreement, clockWrong } from '../features/wrong-clocks.js';
+import type { Fault } from '../features/feature.js';
 import type { Simulation } from '../runner/simulation.js';
-
-const BURST_CALLS = 12;
-
-type Fault = (sim: Simulation, rng: Rng) => Promise<void>;
 
 const killed =
   (power: boolean): Fault =>
@@ -40,7 +17,7 @@ const killed =
   };
 
 /** Starts writes whose callers get no response for `forMs` and keep retrying. Resolves when they have been applied. */
-const startUnansweredWrites = async (sim: Simulation, rng: Rng, forMs: number): Promise<void> => {
+export const startUnansweredWrites = async (sim: Simulation, rng: Rng, forMs: number): Promise<void> => {
   const keys = Array.from({ length: 4 }, () => sim.freshKey(rng));
   for (const key of keys) {
     const caller = sim.newCaller('forwarded');
@@ -113,15 +90,6 @@ const partitioned: Fault = async (sim, rng) => {
     if (way !== 'inbound') sim.wires.hold(node.nodeId, nodeId, forMs);
     if (way !== 'outbound') sim.wires.hold(nodeId, node.nodeId, forMs);
   }
-  await sim.pause(forMs);
-};
-
-/** Partitions all nodes for longer than a proposal's timeout. Writes that time out may commit afterwards. */
-const quorumLost: Fault = async (sim, rng) => {
-  const forMs = rng.range(10_500, 12_000);
-  sim.log(`all nodes are partitioned for ${forMs} ms`);
-  for (const from of sim.nodes) for (const to of sim.nodes) sim.wires.hold(from.nodeId, to.nodeId, forMs);
-  for (let i = 0; i < 3 * BURST_CALLS; i++) sim.background(sim.newCaller('plain').put(sim.freshKey(rng)));
   await sim.pause(forMs);
 };
 
@@ -201,50 +169,6 @@ const lateDuplicate: Fault = async (sim, rng) => {
   await arrival;
 };
 
-/** Reads wait at a paused node for keys that its successors have written meanwhile. */
-const readsAtDeposedLeader: Fault = async (sim, rng) => {
-  const node = rng.pick(sim.nodes);
-  const keys = sim.families.map((family) => rng.pick(family));
-  sim.log(`${node.nodeId} is paused, and resumes with reads waiting`);
-  node.stop();
-  await sim.pause(rng.range(2000, 3000));
-  const writes = Promise.all(keys.map((key) => sim.newCaller('forwarded').put(key)));
-  sim.background(writes);
-  await Promise.race([writes, sim.pause(2000)]);
-  // Each has its own connection. With many of them, some are read before those of the peers.
-  for (let i = 0; i < 6 * keys.length; i++) {
-    const caller = sim.newCaller('plain');
-    const key = keys[i % keys.length]!;
-    caller.prefer(key, node.nodeId);
-    sim.background(caller.get(key, rng.pick(['lease', 'linearizable'])));
-  }
-  await sim.pause(rng.range(5, 100));
-  node.resume();
-};
-
-/** A node joins, and another one is decommissioned. */
-const nodeReplaced: Fault = async (sim, rng) => {
-  await sim.changeMembers(async () => {
-    await startUnansweredWrites(sim, rng, 10_000);
-    const newcomer = await sim.join();
-    const leaver = rng.pick(sim.nodes.filter((node) => node !== newcomer));
-    await sim.decommission(leaver);
-  });
-};
-
-/** A node loses its disk, and is replaced by a node with a new id. */
-const diskReplaced: Fault = async (sim, rng) => {
-  await sim.changeMembers(async () => {
-    await startUnansweredWrites(sim, rng, 10_000);
-    const node = rng.pick(sim.nodes);
-    sim.log(`${node.nodeId} loses its disk`);
-    node.kill(true);
-    sim.forget(node);
-    await sim.join();
-    await sim.decommission(node);
-  });
-};
-
 /** Long enough for a scan to send a hedged read, too short for an election. */
 const paused: Fault = async (sim, rng) => {
   sim.log('nodes pause briefly, one after the other');
@@ -289,128 +213,30 @@ const slowDisk: Fault = async (sim, rng) => {
   node.delaySyncs(0);
 };
 
-/**
- * A crash loop of a node that forwards writes. The leaders' disks are slow, so they respond to the calls of one process
- * while the next one, which has made equally few calls, is waiting for its own.
- */
-const restartedWhileForwarding: Fault = async (sim, rng) => {
-  const [node, ...others] = rng.shuffle(sim.nodes);
-  const { nodeId } = node!;
-  sim.log(`${nodeId} is killed, and stays down until others lead its groups`);
-  node!.kill(false);
-  await sim.pause(2500);
-  const syncMs = rng.range(200, 450);
-  for (const other of others) other.delaySyncs(syncMs);
-  for (let restarts = rng.range(2, 4); restarts > 0; restarts--) {
-    node!.kill(false);
-    sim.log(`${nodeId} restarts and forwards ${BURST_CALLS} writes`);
-    await sim.restart(node!);
-    await sim.pause(rng.range(20, 150));
-    for (let i = 0; i < BURST_CALLS; i++) {
-      const caller = sim.newCaller('forwarded');
-      const key = rng.pick(sim.families.flat());
-      caller.prefer(key, nodeId);
-      sim.background(caller.put(key).then(() => caller.get(key)));
-    }
-    await sim.pause(rng.range(10, 80));
+/** Single links stall briefly, so the steps of a cut reach the leaders far apart while all groups keep committing. */
+const linksStutter = async (sim: Simulation, rng: Rng): Promise<void> => {
+  sim.log('links between nodes stall briefly, one after the other');
+  for (let i = 0; i < 12; i++) {
+    const [from, to] = rng.shuffle(sim.nodes);
+    const forMs = rng.chance(0.2) ? rng.range(250, 400) : rng.range(20, 100);
+    sim.wires.hold(from!.nodeId, to!.nodeId, forMs);
+    await sim.pause(forMs);
   }
-  await sim.pause(1000);
-  for (const other of others) other.delaySyncs(0);
 };
 
-/** One node's reads are slow enough to span an election, an expiry or the move of a replica. */
-const slowReads: Fault = async (sim, rng) => {
-  const node = rng.pick(sim.nodes);
-  const readMs = rng.pick([20, 200, 1500]);
-  sim.log(`each table read of ${node.nodeId} takes up to ${readMs} ms`);
-  for (let flushes = rng.range(2, 6); flushes > 0; flushes--) {
-    await Promise.race([node.flushTables(), sim.pause(500)]);
-    node.delayReads(readMs);
-    await sim.pause(rng.range(100, 600));
-  }
-  node.delayReads(0);
-};
-
-/** Several callers read and write a few keys that are only in tables, while the first reads wait for the disk. */
-const coldKeysContended: Fault = async (sim, rng) => {
-  const family = rng.pick(sim.families);
-  const keys = rng.shuffle(family).slice(0, 3);
-  const callers = Array.from({ length: BURST_CALLS }, () => sim.newCaller('plain'));
-  const keyOf = (i: number): string => keys[i % keys.length]!;
-  await Promise.all(keys.map((key, i) => callers[i]!.put(key)));
-  // Each caller learns the leader and the version.
-  await Promise.all(callers.map((caller, i) => caller.get(keyOf(i))));
-  await Promise.race([Promise.all(sim.nodes.map((node) => node.flushTables())), sim.pause(2000)]);
-  const readMs = rng.range(50, 400);
-  sim.log(`${keys.join(', ')} are contended, and table reads take up to ${readMs} ms`);
-  for (const node of sim.nodes) node.delayReads(readMs);
-  const contend = async (caller: Caller, key: string, first: number): Promise<void> => {
-    if (first === 0) await caller.get(key);
-    else if (first === 1) await caller.put(key);
-    else if (first === 2) await caller.delete(key);
-    else await caller.compareAndSet(key);
-    await caller.get(key);
-  };
-  // Conditional writes hold back the later entries of their group, so half of the bursts have none.
-  const kinds = rng.pick([2, 5]);
-  const burst = Promise.all(callers.map((caller, i) => contend(caller, keyOf(i), rng.int(kinds))));
-  sim.background(burst);
-  await Promise.race([burst, sim.pause(2000)]);
-  for (const node of sim.nodes) node.delayReads(0);
-};
-
-export const FAULTS = {
-  killed: killed(false),
-  powerLost: killed(true),
-  allRestarted,
-  restartedWhileForwarding,
-  stopped,
-  paused,
-  flushed,
-  clockJumps,
-  allClocksJump,
-  clockWrong,
-  bootedWithoutAgreement,
-  lateDuplicate,
-  readsAtDeposedLeader,
-  cutsAtDeposedLeader,
-  txnsAtDeposedLeader,
-  txnsContended,
-  writesOvertaken,
-  consumerStalled,
-  sweepsLate,
-  requestsStalled,
-  responsesHeld,
-  slowFlushes,
-  slowDisk,
-  slowReads,
-  coldKeysContended,
-  clientReset,
-  peerLinkHeld,
-  linkBroken,
-  linksStutter,
-  peersReset,
-  partitioned,
-  quorumLost,
-  crashFeigned,
-  failoversTimed,
-  slowLink,
-  jitter,
-  nodeReplaced,
-  diskReplaced,
-  nodeJoined,
-  ...CORRUPTION_FAULTS,
-  keyFilesDamaged,
-  keyFilesTorn,
-  ...IMPAIRMENT_FAULTS,
-  ...WIPE_FAULTS,
-  zoneLost,
-  twoNodesDead,
-  disksFilled,
-  ...WORKER_FAULTS,
-  ...TOPOLOGY_FAULTS,
-  ...CROSS_GROUP_FAULTS,
-  ...VIEW_FAULTS,
+export const GENERAL_FAULTS = {
+  ...{ killed: killed(false), powerLost: killed(true), allRestarted, stopped, paused },
+  ...{ flushed, slowFlushes, slowDisk, clockJumps, allClocksJump },
+  ...{ requestsStalled, responsesHeld, clientReset, lateDuplicate },
+  ...{ peerLinkHeld, peersReset, partitioned, linksStutter, slowLink, jitter },
 } satisfies Record<string, Fault>;
 
-export type FaultName = keyof typeof FAULTS;
+/** The faults that need two nodes. */
+export const FAULTS_OF_PEERS: ReadonlySet<string> = new Set([
+  ...['peerLinkHeld', 'peersReset', 'partitioned', 'linksStutter', 'slowLink'],
+  ...['cutsAtDeposedLeader', 'txnsAtDeposedLeader', 'decisionsDelayed', 'callsDelayed', 'linkBroken'],
+]);
+
+/** Some general faults, for a feature that wants them more often. */
+export const someFaults = (...names: readonly (keyof typeof GENERAL_FAULTS)[]): Record<string, Fault> =>
+  Object.fromEntries(names.map((name) => [name, GENERAL_FAULTS[name]]));

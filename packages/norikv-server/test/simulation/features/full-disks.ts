@@ -1,21 +1,30 @@
+// Disks that fill up.
+
 import type { Rng } from 'nori-testkit';
+import type { SimulatedNode } from '../cluster/simulated-node.js';
 import type { Simulation } from '../runner/simulation.js';
+import type { Feature } from './feature.js';
 import { SPREAD } from './transactions/txn-invariants.js';
 
 /** A node creates its ballast a second after it starts, or has space again. */
-const BALLAST_MS = 2000;
-/** An election among replicas that all avoid leading takes several timeouts. */
-const READS_WITHIN_MS = 20_000;
+export const BALLAST_MS = 2000;
+/** An election among replicas that all avoid leading takes several timeouts, after the other faults have ended. */
+const READS_WITHIN_MS = 40_000;
+
+export const fillDisk = async (sim: Simulation, node: SimulatedNode): Promise<void> => {
+  const { disk } = node;
+  sim.log(`the disk of ${node.nodeId} is full`);
+  node.harmedAtMs = Number.POSITIVE_INFINITY;
+  disk.capacityBytes = Number.MAX_SAFE_INTEGER;
+  disk.capacityBytes -= await disk.freeBytes('/');
+};
 
 /** Some or all disks fill up, and a node may lose power. Every key must be readable while the disks are still full. */
-export const disksFilled = async (sim: Simulation, rng: Rng): Promise<void> => {
+const fillDisks = async (sim: Simulation, rng: Rng): Promise<void> => {
   await sim.pause(BALLAST_MS);
-  const full = rng.shuffle(sim.nodes).slice(rng.int(3));
-  for (const node of full) node.harmedAtMs = Number.POSITIVE_INFINITY;
-  for (const { nodeId, disk } of full) {
-    sim.log(`the disk of ${nodeId} is full`);
-    disk.capacityBytes = Number.MAX_SAFE_INTEGER;
-    disk.capacityBytes -= await disk.freeBytes('/');
+  const full = rng.shuffle(sim.nodes).slice(rng.int(Math.min(3, sim.nodes.length)));
+  for (const node of full) {
+    await fillDisk(sim, node);
     await sim.pause(rng.int(1000));
   }
   await sim.pause(rng.range(500, 3000));
@@ -36,4 +45,12 @@ export const disksFilled = async (sim: Simulation, rng: Rng): Promise<void> => {
   sim.log('the disks have space again');
   for (const { disk } of full) disk.capacityBytes = Number.POSITIVE_INFINITY;
   await sim.pause(BALLAST_MS);
+};
+
+export const fullDisks: Feature = {
+  kind: 'fault',
+  configure(profile) {
+    profile.settings.ballastBytes = 1024 * 1024;
+  },
+  faults: [{ disksFilled: (sim, rng) => sim.whileIntact(() => fillDisks(sim, rng)) }],
 };

@@ -1,11 +1,13 @@
 // Samples the busiest keys during the faults, as `norikv top --keys` does.
+
 import type { Rng } from 'nori-testkit';
 import type { Simulation } from '../runner/simulation.js';
+import type { Feature } from './feature.js';
 
 const SAMPLE_MS = 500;
 
 /** @throws Error if a survey fails although its node runs, or counts more writes of keys than of clients */
-export const sampleRepeatedly = async (sim: Simulation, rng: Rng): Promise<void> => {
+const sampleRepeatedly = async (sim: Simulation, rng: Rng): Promise<void> => {
   const writesOf = (rows): number => rows.reduce((sum, { writes }) => sum + writes, 0);
   for (; !sim.isOver; await sim.pause(rng.range(100, 1000))) {
     const node = rng.pick(sim.nodes);
@@ -20,4 +22,11 @@ export const sampleRepeatedly = async (sim: Simulation, rng: Rng): Promise<void>
     if (report.missing.length > 0) sim.count('sample lacked a member');
     else if (report.keys.length > 0) sim.count('keys sampled');
   }
+};
+
+export const keySamples: Feature = {
+  kind: 'workload',
+  weight: 0.5,
+  attach: (sim, rng) => ({ background: () => sampleRepeatedly(sim, rng) }),
+  events: { common: ['keys sampled'], rare: ['sample lacked a member'] },
 };

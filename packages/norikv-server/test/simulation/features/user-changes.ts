@@ -1,4 +1,5 @@
-// The workload and the oracles of the `users` profile.
+// Admins change users, and copies of their commands arrive late.
+
 import type { Rng } from 'nori-testkit';
 import { toHex } from '../../../src/domain/codec/hex.js';
 import { asNodeError, NodeError } from '../../../src/domain/node-error.js';
@@ -6,6 +7,7 @@ import type { StoredToken, UserChange, UserCommand } from '../../../src/domain/u
 import type { UserTable } from '../../../src/domain/users/user-table.js';
 import type { NodeUsers, UserListing } from '../../../src/ports/users.js';
 import type { Simulation } from '../runner/simulation.js';
+import type { Feature } from './feature.js';
 
 const NAMES = ['ann', 'bob'];
 const ADMINS = 2;
@@ -33,7 +35,7 @@ const factsAfter = (facts: readonly string[], change: UserChange): readonly stri
  * Admins change users through random nodes. Each retries a command until it has a definite outcome, so the whole
  * sequence of changes is known in the end, and every table that a node has ever had is compared with it.
  */
-export class UserChanges {
+class UserChanges {
   readonly #sim: Simulation;
   readonly #rng: Rng;
   /** The acknowledged changes, by the revision that each created. */
@@ -50,9 +52,9 @@ export class UserChanges {
   constructor(sim: Simulation, rng: Rng) {
     this.#sim = sim;
     this.#rng = rng;
-    for (const node of sim.nodes) {
+    sim.forEveryNode((node) => {
       node.onUsers = ({ directory }) => directory.onChange(() => this.#observe(node.nodeId, directory.table));
-    }
+    });
   }
 
   #observe(nodeId: string, table: UserTable): void {
@@ -81,7 +83,7 @@ export class UserChanges {
   }
 
   async #administer(rng: Rng): Promise<void> {
-    for (let count = 0; count < CHANGES_PER_ADMIN_MAX && !this.#sim.isOver;) {
+    for (let count = 0; count < CHANGES_PER_ADMIN_MAX && !this.#sim.isHealed;) {
       await this.#sim.pause(rng.range(10, 200));
       const acknowledged = this.#acknowledged;
       const listing = await this.#call(rng, ({ admin }) => admin.list());
@@ -129,7 +131,7 @@ export class UserChanges {
     for (const { nodeId } of confirming) {
       this.#confirmed.set(nodeId, Math.max(revision, this.#confirmed.get(nodeId) ?? 0));
     }
-    if (confirming.length === 0 || this.#sim.isOver || !rng.chance(0.3)) return;
+    if (confirming.length === 0 || this.#sim.isHealed || !rng.chance(0.3)) return;
     const node = rng.pick(confirming);
     this.#sim.log(`${node.nodeId} loses power right after it confirmed revision ${revision}`);
     node.kill(true);
@@ -172,4 +174,13 @@ const choose = ({ users }: UserListing, rng: Rng): UserChange => {
   if (rng.chance(0.1)) return { kind: 'grant', name, isAdmin: false, grants };
   if (user.tokens.length > 0 && rng.chance(0.6)) return { kind: 'drop-token', name, tokenId: rng.pick(user.tokens).id };
   return { kind: 'add-token', name, token };
+};
+
+export const users: Feature = {
+  kind: 'workload',
+  attach(sim, rng) {
+    const changes = new UserChanges(sim, rng);
+    let running: Promise<void>;
+    return { background: () => (running = changes.run()), settle: () => running, check: () => changes.check() };
+  },
 };

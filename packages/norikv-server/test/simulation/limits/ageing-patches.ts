@@ -1,4 +1,4 @@
-// What the ageing profiles change in the simulator's bundle. It has no effect on the other profiles.
+// What the feature `ageing` changes in the simulator's bundle. It has no effect on other runs.
 import type { Patch } from '../../../../nori-raft/test/mutants/build.js';
 import { lsm, patch } from '../mutants/mutant.js';
 

@@ -8,7 +8,7 @@ const RAFT_PACKAGE = new URL('../../../../nori-raft/', import.meta.url);
 
 test('the search finds every size limit of the replication path', () => {
   const found = sizePatches().map(({ file, find }) => `${file}: ${find}`);
-  // A different set changes what each seed does. If that is intended, update the count and record mutant-seeds.json.
+  // A different set changes what each seed does. If that is intended, update the count.
   expect(found, found.join('\n')).toHaveLength(38);
 });
 

@@ -34,7 +34,7 @@ const divided = (file: string, find: string): Patch => ({
   replace: `${find} / globalThis.NORI_SIZE_DIVISOR`,
 });
 
-/** Turns each limit into a variable that `divideSizes` in simulation.ts sets before a seed runs. */
+/** Turns each limit into a variable that limits.ts sets before a seed runs. */
 export const sizePatches = (): Patch[] => [
   {
     file: 'src/multi/multi-options.ts',

@@ -1,7 +1,7 @@
 // Each removes one trigger of the maintenance that a quiet node needs.
 import { lsm, mutant, patch, type WorldMutant } from './mutant.js';
 
-const ageing = (id: string, what: string, ...patches) => mutant(id, 'ageingOneNode', what, ...patches);
+const ageing = (id: string, what: string, ...patches) => mutant(id, 'ageing,oneNode', what, ...patches);
 const FLUSH_TRIGGER = 'core/store/flush-trigger';
 const SAMPLER = 'compaction/garbage-sampler';
 const COMPACTOR = 'compaction/compactor';

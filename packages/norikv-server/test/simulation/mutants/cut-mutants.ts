@@ -3,7 +3,7 @@
 import { mutant, patch, type WorldMutant } from './mutant.js';
 
 const freezes = (find: string, replace: string) => patch('core/snapshots/commit-freezes', find, replace);
-const cutMutant = (id: string, what: string, ...patches) => mutant(id, 'viewSchedules', what, ...patches);
+const cutMutant = (id: string, what: string, ...patches) => mutant(id, 'viewSchedules: spread', what, ...patches);
 
 const FREEZE = 'history.holdCommits(groups, onDelay)';
 const CONFIRMATION = 'history.commitIndex(group) === index';
@@ -72,12 +72,12 @@ export const CUT_MUTANTS: readonly WorldMutant[] = [
     freezes(CONFIRMATION, 'history.commitIndex(group) === state.commits.get(group)'),
   ),
   {
-    placement: 'gather',
     ...cutMutant(
       'cut-no-lease',
       'A deposed leader confirms the cut of a snapshot (rule 20).',
       freezes('participant.withoutNewerLeader(unchanged, consistency)', 'unchanged'),
     ),
+    search: 'viewSchedules: gather',
   },
   cutMutant(
     'no-overlay',

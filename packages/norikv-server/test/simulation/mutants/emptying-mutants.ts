@@ -15,17 +15,22 @@ const NO_SURVEY = patch('core/integrity/full-disk-survey', 'this.plan = await th
 export const SMALL_DISK_MUTANTS: readonly WorldMutant[] = [
   mutant(
     'log-takes-the-room',
-    'emptiedUnderLoad',
+    'emptiedReplicas: writesDuringRepair',
     "An emptied replica's log takes the room of its snapshot (rule 25).",
     NO_RESERVATION,
   ),
   mutant(
     'emptying-needs-a-flush',
-    'emptiedUnderLoad',
+    'emptiedReplicas: writesDuringRepair',
     'A full replica must flush before it is emptied (rule 25).',
     FLUSH_FIRST,
   ),
-  mutant('full-follower-waits', 'emptiedUnderLoad', 'An intact follower stays on its full disk (rule 25).', NO_SURVEY),
+  mutant(
+    'full-follower-waits',
+    'emptiedReplicas: writesDuringRepair',
+    'An intact follower stays on its full disk (rule 25).',
+    NO_SURVEY,
+  ),
 ];
 
 export const EMPTYING_MUTANTS: readonly DirectedMutant[] = [

@@ -12,7 +12,7 @@ export const LEASE_MUTANTS = [
   ...['hint-ends-the-promise', 'lease-outlasts-the-promise', 'quiesced-follower-promises-nothing'].map(shared),
   mutant(
     'lease-after-stopped-clocks',
-    'viewStoppedClocks',
+    'stoppedClocks',
     'Default reads trust the lease of a leader whose clocks were stopped.',
     patch('core/store/read-path', "consistency === 'lease' || this.#log.isSoleVoter(group)", 'true'),
   ),

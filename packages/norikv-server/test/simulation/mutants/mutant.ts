@@ -1,22 +1,21 @@
 // The form of a mutant: patches of the server's or nori-raft's source text.
 import type { Patch } from '../../../../nori-raft/test/mutants/build.js';
-import type { ProfileName } from '../runner/profiles.js';
-import type { Placement } from '../runner/runs.js';
 
 export interface WorldMutant {
   readonly id: string;
-  /** The profile whose seeds are searched. mutant-seeds.json records a seed that finds the mutant. */
-  readonly profile: ProfileName;
-  /** The `leader-placement` of the seeds that are searched, unless the profile fixes it. Default: `spread`. */
-  readonly placement?: Placement;
+  /**
+   * The features of the runs that are searched. A colon may follow, with values that their plans must have, such as a
+   * fault, a scenario or a `leader-placement`.
+   */
+  readonly search: string;
   /** The bug, as a sentence. */
   readonly what: string;
   readonly patches: readonly Patch[];
 }
 
-export const mutant = (id: string, profile: ProfileName, what: string, ...patches: readonly Patch[]): WorldMutant => ({
+export const mutant = (id: string, search: string, what: string, ...patches: readonly Patch[]): WorldMutant => ({
   id,
-  profile,
+  search,
   what,
   patches,
 });
@@ -28,7 +27,7 @@ export interface DirectedTest {
 }
 
 /** A mutant that a directed test must find. It needs no seed, so changes to the simulation do not affect it. */
-export interface DirectedMutant extends Omit<WorldMutant, 'profile' | 'placement'> {
+export interface DirectedMutant extends Omit<WorldMutant, 'search'> {
   readonly test: DirectedTest;
 }
 

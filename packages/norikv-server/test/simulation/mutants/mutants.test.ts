@@ -4,8 +4,8 @@ import { transform } from 'esbuild';
 import { expect, test } from 'vitest';
 import { patched, pathOf } from '../../../../nori-raft/test/mutants/build.js';
 import { DIRECTED_MUTANTS } from './directed-mutants.js';
-import recorded from './mutant-seeds.json';
 import { WORLD_MUTANTS } from './mutants.js';
+import { runsOf } from './search.js';
 
 // The mutants share a bundle, so a syntax error in one would fail them all.
 test('the patches of every mutant apply, and give valid source', async () => {
@@ -29,6 +29,8 @@ test('every directed mutant names a test that exists', () => {
   }
 });
 
-test('every mutant of the simulation has a recorded seed', () => {
-  expect(Object.keys(recorded).sort()).toEqual(WORLD_MUTANTS.map(({ id }) => id).sort());
+test('every mutant of the simulation has runs to search', () => {
+  for (const search of new Set(WORLD_MUTANTS.map(({ search }) => search))) {
+    expect.soft(runsOf(search, 1, 1), search).toHaveLength(1);
+  }
 });

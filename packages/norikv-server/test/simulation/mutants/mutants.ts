@@ -16,7 +16,7 @@ import { WORKER_MUTANTS } from './worker-mutants.js';
 export const WORLD_MUTANTS: readonly WorldMutant[] = [
   mutant(
     'expired-value-counts',
-    'clockDrift',
+    'expiryPolls',
     'A condition is evaluated against an expired value (rule 8).',
     patch(
       'core/state-machine/group-state-machine',
@@ -26,7 +26,7 @@ export const WORLD_MUTANTS: readonly WorldMutant[] = [
   ),
   mutant(
     'late-copy',
-    'retries',
+    'retries,groupPerShard',
     'A first attempt that arrives after its retry is applied again once its client has been evicted (rule 9).',
     patch(
       'domain/dedup/dedup-table',
@@ -36,7 +36,7 @@ export const WORLD_MUTANTS: readonly WorldMutant[] = [
   ),
   mutant(
     'below-the-floor',
-    'retries',
+    'retries,groupPerShard',
     'A duplicate below the floor of its client is applied again (rule 9).',
     patch('domain/dedup/dedup-table', "if (sequence < client.floor) return 'below_floor';", ''),
   ),
@@ -86,7 +86,7 @@ export const WORLD_MUTANTS: readonly WorldMutant[] = [
   ),
   mutant(
     'lease-kept-in-a-pause',
-    'failover',
+    'failovers',
     'A leader that was paused serves reads under its old lease (rule 1).',
     raft(
       'multi/lease/lease-clock',
@@ -96,7 +96,7 @@ export const WORLD_MUTANTS: readonly WorldMutant[] = [
   ),
   mutant(
     'read-without-a-barrier',
-    'failover',
+    'failovers',
     'A linearizable read does not confirm that its node still leads.',
     patch('core/store/read-path', 'await this.#log.readBarrier(group, reads);', ''),
   ),
@@ -118,19 +118,19 @@ export const WORLD_MUTANTS: readonly WorldMutant[] = [
   ),
   mutant(
     'unknown-said-to-have-failed',
-    'failover',
+    'failovers',
     'A write with an unknown outcome is reported as not applied.',
     patch('adapters/raft/raft-errors', "'COMMIT_TIMEOUT',", "'UNAVAILABLE',"),
   ),
   mutant(
     'one-key-twice-in-an-entry',
-    'mixed',
+    'failovers,retries',
     'Two writes of one key share an entry, and each is decided without the other (rule 7).',
     patch('core/proposals/entry-packer', 'intersects(writes, written) || ', ''),
   ),
   mutant(
     'time-goes-back',
-    'clockDrift',
+    'expiryPolls',
     'The time of a group goes back under a new leader whose clock is behind (rule 8).',
     patch(
       'core/state-machine/group-state-machine',
@@ -146,20 +146,20 @@ export const WORLD_MUTANTS: readonly WorldMutant[] = [
   ),
   mutant(
     'response-to-earlier-process',
-    'forwarding',
+    'failovers: restartedWhileForwarding',
     'A restarted node takes responses to the calls of its previous process for responses to its own.',
     patch('adapters/peer/peer-transport', 'Math.floor(options.random() * FIRST_CALL_IDS);', '0;'),
     patch('adapters/peer/peer-transport', '= watchCaller(peer, requestLane);', '= () => true;'),
   ),
   mutant(
     'stale-prefetch',
-    'slowReads',
+    'coldReads,expiryPolls',
     'A condition is evaluated against a prefetched version that an earlier entry has replaced (rule 2).',
     patch('core/store/apply-prefetcher', 'this.#versions.delete(keyText(key));', ''),
   ),
   mutant(
     'get-joins-an-earlier-read',
-    'slowReads',
+    'coldReads,expiryPolls',
     'A get shares a disk read of its key that is in flight, and so misses the writes since that read started (rule 1).',
     patch(
       'core/store/read-path',
@@ -172,13 +172,13 @@ export const WORLD_MUTANTS: readonly WorldMutant[] = [
   ),
   mutant(
     'clock-trusted-at-boot',
-    'wrongClocks',
+    'wrongClocks,expiryPolls',
     'A node uses its own clock, whatever the others say (rule 8).',
     patch('core/time/cluster-clock', 'this.#trustsOwnClock = options.maxSkewMs === 0;', 'this.#trustsOwnClock = true;'),
   ),
   mutant(
     'jump-used-before-next-round',
-    'wrongClocks',
+    'wrongClocks,expiryPolls',
     'A clock that has jumped is used until the next comparison with the other nodes (rule 8).',
     patch(
       'core/time/cluster-clock',
@@ -188,7 +188,7 @@ export const WORLD_MUTANTS: readonly WorldMutant[] = [
   ),
   mutant(
     'stamped-without-confirmed-time',
-    'wrongClocks',
+    'wrongClocks,expiryPolls',
     'A write with a TTL is stamped before the time is confirmed (rule 8).',
     patch(
       'core/proposals/proposal-queue',
@@ -198,44 +198,44 @@ export const WORLD_MUTANTS: readonly WorldMutant[] = [
   ),
   mutant(
     'skewed-node-leads',
-    'wrongClocks',
+    'wrongClocks,expiryPolls',
     'A node with a wrong clock keeps its leaderships.',
     patch('wiring/node-context', "setLeaderEligible(status.state !== 'skewed')", 'setLeaderEligible(true)'),
   ),
   mutant(
     'ready-while-behind',
-    'slowFollower',
+    'slowFollowers: overloaded',
     'A node that has been ready once stays ready, however far it falls behind.',
     patch('adapters/raft/catch-up-monitor', 'stalenessMs > FAR_BEHIND_MS', 'false'),
   ),
   mutant(
     'ready-too-early',
-    'returningFollower',
+    'slowFollowers: returning',
     'A node is ready at any finite staleness.',
     patch('adapters/raft/catch-up-monitor', 'stalenessMs < FRESH_MS', 'stalenessMs < Infinity'),
   ),
   mutant(
     'no-pacing',
-    'returningFollower',
+    'slowFollowers: returning',
     'Leaders do not slow writes for a node that is catching up (rule 13).',
     patch('adapters/raft/write-pacer', 'if (this.#pacedGroups.size === 0) return bytes;', 'return bytes;'),
   ),
   mutant(
     'paced-for-a-dead-node',
-    'returningFollower',
+    'slowFollowers: returning',
     'Leaders slow writes for a node that acknowledges nothing.',
     patch('adapters/raft/catch-up-rate-controller', 'this.#isFarBehind && acknowledgedBytes > 0', 'this.#isFarBehind'),
   ),
   mutant(
     'probes-carry-entries',
-    'slowFollower',
+    'slowFollowers: overloaded',
     'Each heartbeat response makes the leader send the same entries again while it probes.',
     raft('core/replicate', "const isEmptyProbe = pr.state === 'probe' &&", 'const isEmptyProbe = false &&'),
     raft('core/replicate', 'payloadBytes(entries) > PROBE_BYTES_MAX', 'false'),
   ),
   mutant(
     'follower-pins-the-log',
-    'slowFollower',
+    'slowFollowers: overloaded',
     'The log keeps all that a slow follower lacks, beyond its size limits.',
     raft(
       'multi/group-driver',
@@ -245,7 +245,7 @@ export const WORLD_MUTANTS: readonly WorldMutant[] = [
   ),
   mutant(
     'no-peer-window',
-    'slowFollower',
+    'slowFollowers: overloaded',
     'The groups of a leader together send more to one peer than its queue holds.',
     raft(
       'multi/flow-control/followers',
@@ -255,7 +255,7 @@ export const WORLD_MUTANTS: readonly WorldMutant[] = [
   ),
   mutant(
     'log-cut-behind-snapshot',
-    'rebuiltFollower',
+    'slowFollowers: rebuilt',
     'The log is truncated behind a snapshot that the follower is still installing.',
     raft(
       'multi/log/log-retention',
@@ -265,37 +265,37 @@ export const WORLD_MUTANTS: readonly WorldMutant[] = [
   ),
   mutant(
     'log-limit-during-snapshot',
-    'largeMove',
+    'largeCopies: moved',
     'The ordinary limit of the log also applies during a snapshot.',
     raft('wal-storage/group-memory', ', this.reservedFrom - 1)', ')'),
   ),
   mutant(
     'no-pacing-for-a-snapshot',
-    'pacedMoveGathered',
+    'largeCopies: movedOnSmallDisk gather',
     'Writes are not slowed when the log outgrows the disk during a snapshot.',
     patch('adapters/raft/write-flow-control', 'if (Number.isFinite(limit))', 'if (false)'),
   ),
   mutant(
     'only-the-sender-paces',
-    'pacedMove',
+    'largeCopies: movedOnSmallDisk spread',
     "The other leaders keep filling the log of a snapshot's sender.",
     patch('adapters/raft/write-flow-control', 'this.onWriteLimit(limit);', ''),
   ),
   mutant(
     'write-limit-never-ends',
-    'pacedMove',
+    'largeCopies: movedOnSmallDisk spread',
     'A leader keeps to a write limit that its peer no longer requests.',
     patch('adapters/raft/catch-up-rate-controller', 'nowMs + REQUEST_MS', 'Infinity'),
   ),
   mutant(
     'pacing-counts-only-voters',
-    'slowLearner',
+    'largeCopies: slowLearner',
     'Writes are not slowed for a learner that falls further behind.',
     raft('multi/flow-control/followers', ' || this.copies.needsPacing(id)', ''),
   ),
   mutant(
     'skewed-node-campaigns',
-    'wrongClocks',
+    'wrongClocks,expiryPolls',
     'A node with a wrong clock campaigns although another voter could lead.',
     raft('core/election', 'candidacy === undefined || r.isSoleVoter', 'candidacy === undefined || r.id > 0'),
     raft('core/election', 'candidacy?.declinesTransfers === true', 'candidacy !== undefined && stated < 0'),
@@ -337,7 +337,7 @@ export const WORLD_MUTANTS: readonly WorldMutant[] = [
   ),
   mutant(
     'cut-by-a-deposed-leader',
-    'backupsOfOneGroup',
+    'backups,oneGroup',
     'A leader confirms a cut without a lease or a quorum in its term (rule 19).',
     patch('core/cut/cut-participant', 'if (!needsNoBarrier(end.group)) await this.#log.readBarrier(end.group);', ''),
   ),

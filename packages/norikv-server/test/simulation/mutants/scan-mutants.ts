@@ -21,7 +21,7 @@ export const SCAN_MUTANTS: readonly WorldMutant[] = [
   ),
   mutant(
     'sibling-before-read-index',
-    'scanWorkers',
+    'scans,workers',
     'A worker reads its part without having applied the read indexes that came with the request (rule 10).',
     patch('core/scan/scan-gathering', 'wanted.has(group));', 'wanted.has(group)).map((it) => ({ ...it, index: 0 }));'),
   ),
@@ -45,7 +45,7 @@ export const SCAN_MUTANTS: readonly WorldMutant[] = [
   ),
   mutant(
     'bad-key-file-hides-its-table',
-    'keyFiles',
+    'scanIndexes',
     'A scan that meets a bad key block passes over the table instead of reading it (rule 10).',
     lsm(
       'read/merged/merge-source',
@@ -55,7 +55,7 @@ export const SCAN_MUTANTS: readonly WorldMutant[] = [
   ),
   mutant(
     'bad-key-file-is-damage',
-    'keyFiles',
+    'scanIndexes',
     'A bad scan index marks its table as damaged (rule 10).',
     lsm(
       'table/scan-index-set',
@@ -65,7 +65,7 @@ export const SCAN_MUTANTS: readonly WorldMutant[] = [
   ),
   mutant(
     'scan-index-of-another-table',
-    'keyFiles',
+    'scanIndexes',
     'A scan index is used without checking that it belongs to its table (rule 10).',
     {
       file: '../nori-sstable/src/keys/scan-index-format.ts',

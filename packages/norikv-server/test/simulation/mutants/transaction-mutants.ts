@@ -6,7 +6,7 @@ const RECORD_OUTCOME = 'if (outcome !== undefined && identity !== undefined) thi
 export const TRANSACTION_MUTANTS: readonly WorldMutant[] = [
   mutant(
     'rejection-not-stored',
-    'txnRetries',
+    'transactions,retries',
     'The rejection of a transaction is not stored, so a retry evaluates it again (rule 9).',
     patch(
       'core/state-machine/group-state-machine',
@@ -16,7 +16,7 @@ export const TRANSACTION_MUTANTS: readonly WorldMutant[] = [
   ),
   mutant(
     'txn-applied-twice',
-    'txnRetries',
+    'transactions,retries',
     'The result of a committed transaction is not stored, so a retry applies it again (rule 9).',
     patch(
       'core/state-machine/group-state-machine',
@@ -26,13 +26,13 @@ export const TRANSACTION_MUTANTS: readonly WorldMutant[] = [
   ),
   mutant(
     'reissue-not-noted',
-    'txnPerShard',
+    'transactions,groupPerShard: writesOvertaken',
     'Replicas ignore the marker of a reissued write, so a retry is reissued again (rule 9).',
     patch('core/proposals/overtaken-writes', 'dedup.recent?.add(identity.clientId, identity.sequence, reissued);', ''),
   ),
   mutant(
     'checked-key-is-no-conflict',
-    'txnRetries',
+    'transactions,retries',
     'A transaction shares an entry with a write of a key that it checks (rule 7).',
     patch(
       'core/proposals/entry-packer',
@@ -42,7 +42,7 @@ export const TRANSACTION_MUTANTS: readonly WorldMutant[] = [
   ),
   mutant(
     'txn-read-without-a-lease',
-    'txnRetries',
+    'transactions,retries',
     'A leader serves a read-only transaction without a lease or a read barrier.',
     patch(
       'core/store/read-path',
@@ -53,7 +53,7 @@ export const TRANSACTION_MUTANTS: readonly WorldMutant[] = [
   ),
   mutant(
     'touch-changes-the-version',
-    'txnRetries',
+    'transactions,retries',
     'A touch gives its key the version of its own entry (rule 7).',
     patch(
       'core/state-machine/txn-evaluation',
@@ -63,7 +63,7 @@ export const TRANSACTION_MUTANTS: readonly WorldMutant[] = [
   ),
   mutant(
     'effect-record-missing',
-    'txnMixed',
+    'transactions,watches',
     'An entry with a rejected or repeated write stores no effect record, so the history shows that write (rule 15).',
     patch(
       'core/changes/replica-changes',
@@ -73,7 +73,7 @@ export const TRANSACTION_MUTANTS: readonly WorldMutant[] = [
   ),
   mutant(
     'floor-ignored',
-    'txnCorruption',
+    'transactions,watches,corruption',
     'A replica serves the entries of its log whose effect records it has deleted (rule 15).',
     patch(
       'core/changes/replica-changes',
@@ -83,7 +83,7 @@ export const TRANSACTION_MUTANTS: readonly WorldMutant[] = [
   ),
   mutant(
     'progress-too-early',
-    'txnMixed',
+    'transactions,watches',
     'The position of an idle watch advances over a change before the watch is woken for it (rule 15).',
     patch(
       'core/watch/live-tail',
@@ -98,7 +98,7 @@ export const TRANSACTION_MUTANTS: readonly WorldMutant[] = [
   ),
   mutant(
     'resume-off-by-one',
-    'txnMixed',
+    'transactions,watches',
     'A watch resumes at the last entry of its cursor instead of after it (rule 15).',
     patch(
       'core/watch/watch-plan',
@@ -108,43 +108,43 @@ export const TRANSACTION_MUTANTS: readonly WorldMutant[] = [
   ),
   mutant(
     'initial-scan-unfiltered',
-    'txnMixed',
+    'transactions,watches',
     'The initial state has keys that are newer than the starting positions, so they return to older versions (rule 15).',
     patch('core/watch/initial-state', '!isLater(version, this.#startOf(key))', 'true'),
   ),
   mutant(
     'synced-while-behind',
-    'txnLag',
+    'watches: consumerStalled',
     'A watch that has caught up once stays synced, however far it falls behind (rule 15).',
     patch('core/watch/watch', 'this.#keepsUp(changes.length > 0)', 'true'),
   ),
   mutant(
     'watch-without-a-relay',
-    'txnBrokenLink',
+    'watches: linkBroken',
     'A node reads changes only over its own link to the leader.',
     patch('core/watch/peer-routes', 'return this.#links.relayTo(nodeId);', 'return undefined;'),
   ),
   mutant(
     'ready-without-a-leader',
-    'txnBrokenLink',
+    'watches: linkBroken',
     'A node stays ready without a link to a leader.',
     patch('core/monitoring/contact-monitor', 'isCutOff ? [...members].sort() : []', '[]'),
   ),
   mutant(
     'last-waiter-first',
-    'txnLocks',
+    'locks',
     'A new waiter joins a lock queue at its head.',
     patch('core/locks/lock-queue', 'this.#waiters.splice(at, 0, waiter);', 'this.#waiters.unshift(waiter);'),
   ),
   mutant(
     'dead-waiter-stays',
-    'txnLocks',
+    'locks',
     'A waiter that no longer polls keeps its place, and blocks the queue.',
     patch('core/locks/lock-queue', 'this.#clock.monotonic() + ABSENCE_MAX_MS', 'Infinity'),
   ),
   mutant(
     'token-given-twice',
-    'txnLocks',
+    'locks',
     'The leader takes the first waiter for a holder that has missed its response, and gives it the same token (rule 17).',
     patch('core/locks/lock-queue', "this.#byId.get(this.key.holderOf(version) ?? '')", 'this.#first()'),
   ),

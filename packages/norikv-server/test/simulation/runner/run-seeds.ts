@@ -5,19 +5,14 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Worker } from 'node:worker_threads';
 import { buildSimulator, type Patch } from '../../../../nori-raft/test/mutants/build.js';
-import { buildReleasedNode } from '../../cluster/released-build.js';
+import { BASE, buildReleasedNode, hasReleased } from '../../cluster/released-build.js';
 import { AGEING_PATCHES } from '../limits/ageing-patches.js';
+import { CONSTANT_PATCHES } from '../limits/constants.js';
 import { sizePatches } from '../limits/scaled-sizes.js';
-import { SMALL_COPY_PATCHES } from '../limits/small-copies.js';
-import { SMALL_SWEEP_PATCHES } from '../limits/small-sweeps.js';
-import { TABLE_OPTIONS_PATCH } from '../limits/small-tables.js';
+import { TABLE_OPTIONS_PATCH } from '../limits/table-options.js';
 import { patch } from '../mutants/mutant.js';
-import { PROFILES } from './profiles.js';
-import type { Run } from './runs.js';
+import type { Run } from './plan.js';
 import type { SeedJob, SeedResult } from './seeds-worker.js';
-
-/** Effect records are trimmed once a minute, and most runs are shorter. */
-const FREQUENT_TRIMS = patch('core/changes/history-retention', 'TRIM_INTERVAL_MS = 60_000', 'TRIM_INTERVAL_MS = 1000');
 
 /** A history has only four keys, which would always fit into one page of a view. */
 const SHORT_VIEW_PAGES = patch(
@@ -32,11 +27,9 @@ export const SEED_TIMEOUT_MS = 60_000;
 /** What the simulation changes in the source, with and without a mutant. */
 export const simulationPatches = (): Patch[] => [
   ...sizePatches(),
-  ...SMALL_SWEEP_PATCHES,
-  ...SMALL_COPY_PATCHES,
+  ...CONSTANT_PATCHES,
   ...AGEING_PATCHES,
   TABLE_OPTIONS_PATCH,
-  FREQUENT_TRIMS,
   SHORT_VIEW_PAGES,
 ];
 
@@ -47,6 +40,7 @@ export class SeedRunner {
   readonly #threads: Worker[] = [];
   readonly #idle: Worker[] = [];
   readonly #built: Promise<void>;
+  readonly #released = hasReleased(BASE.commit) ? buildReleasedNode() : undefined;
 
   constructor(patches: readonly Patch[]) {
     this.#built = buildSimulator(this.#bundle, patches, 'world');
@@ -54,7 +48,7 @@ export class SeedRunner {
 
   async run(job: SeedJob): Promise<SeedResult> {
     await this.#built;
-    const released = 'upgrades' in PROFILES[job.profile] ? await buildReleasedNode() : undefined;
+    const released = await this.#released;
     const thread = this.#idle.pop() ?? this.#startThread();
     thread.postMessage({ ...job, released });
     const [result] = await once(thread, 'message');

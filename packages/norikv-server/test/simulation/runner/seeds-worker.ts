@@ -2,10 +2,9 @@
 import { parentPort } from 'node:worker_threads';
 import { loadKeyHasher } from 'norikv-protocol';
 import { loadReleased } from '../cluster/builds.js';
-import { type Plan, planOf, SHORT_MS } from './plan.js';
-import type { Run } from './runs.js';
+import { needsReleasedBuild, type Plan, planOf, type Run, SHORT_MS } from './plan.js';
+import { type RunReport, runSimulation } from './run-simulation.js';
 import { shrink } from './shrink.js';
-import { type RunReport, runSimulation } from './simulation.js';
 
 export interface SeedJob extends Run {
   /** Virtual time with faults. Default: {@link SHORT_MS}. */
@@ -14,13 +13,15 @@ export interface SeedJob extends Run {
   readonly shrinks?: boolean;
   /** The number of one of the bundle's mutants. */
   readonly mutant?: number;
-  /** The module of the latest release, for a profile that upgrades. */
+  /** The module of the latest release, for a run that upgrades. */
   readonly released?: string;
 }
 
 export interface SeedResult extends RunReport {
   /** The event log of a failing seed. */
   readonly lines: readonly string[];
+  readonly cpuMs: number;
+  readonly plan: Plan;
 }
 
 /** An unhandled rejection would end a node's process, so it fails the seed that is running. */
@@ -34,7 +35,10 @@ const hasher = await loadKeyHasher();
 const runPlan = async (plan: Plan): Promise<SeedResult> => {
   const events: { readonly line: string; readonly atMs: number }[] = [];
   rejection = undefined;
-  const report = await runSimulation(plan, hasher, (line, atMs) => events.push({ line, atMs }));
+  const before = process.threadCpuUsage();
+  const ended = await runSimulation(plan, hasher, (line, atMs) => events.push({ line, atMs }));
+  const { user, system } = process.threadCpuUsage(before);
+  const report = { ...ended, plan, cpuMs: Math.round((user + system) / 1000) };
   const violation = rejection ?? report.violation;
   if (violation === undefined) return { ...report, lines: [] };
   return { ...report, violation, lines: events.sort((a, b) => a.atMs - b.atMs).map(({ line }) => line) };
@@ -48,8 +52,8 @@ const runJob = async ({
   ...run
 }: SeedJob): Promise<SeedResult> => {
   Object.assign(globalThis, { NORI_MUTANT: mutant });
-  if (released !== undefined) await loadReleased(released);
   const plan = planOf(run, forMs);
+  if (needsReleasedBuild(plan)) await loadReleased(released!);
   const result = await runPlan(plan);
   // The rejection could be a late one of the previous mutant.
   if (mutant !== undefined && rejection !== undefined) return runPlan(plan);

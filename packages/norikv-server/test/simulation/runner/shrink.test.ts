@@ -3,7 +3,7 @@ import { expect, test } from 'vitest';
 import { type Plan, planOf } from './plan.js';
 import { shrink } from './shrink.js';
 
-const plan = planOf({ profile: 'mixed', seed: 1 }, 20_000);
+const plan = planOf({ features: 'scans,retries', seed: 1 }, 20_000);
 /** The earliest start of each fault, by its seed. */
 const startTimes = ({ sequences }: Plan): ReadonlyMap<number, number> => {
   const all = new Map<number, number>();

@@ -6,163 +6,108 @@ import { Router } from '../../../src/core/requests/router.js';
 import { evenRanges, SHARD_COUNT } from '../../../src/domain/cluster/groups.js';
 import type { Logger } from '../../../src/ports/logger.js';
 import { Caller, type CallerKind, type HistoryOperation } from '../clients/caller.js';
-import { recordAppliesIn } from '../cluster/applied-log.js';
-import { BUILDS } from '../cluster/builds.js';
+import { plainCalls } from '../clients/plain-calls.js';
 import { initialize } from '../cluster/initialization.js';
 import { ClockSpread } from '../cluster/node-clock.js';
 import { checkContact } from '../cluster/readiness.js';
+import { hostOf, placementProblem } from '../cluster/replicas.js';
 import { type SharedState, SimulatedNode } from '../cluster/simulated-node.js';
-import { FAULTS } from '../faults/faults.js';
-import { GreedyClients } from '../features/admission/greedy-clients.js';
-import { Ageing } from '../features/ageing/ageing.js';
-import { Backups, writeChainLink } from '../features/backups/backups.js';
-import { loseQuorumAndRecover } from '../features/backups/recovery.js';
-import { replaceAndReinstate } from '../features/backups/replaced-cluster.js';
-import { startFromRestore } from '../features/backups/restored-cluster.js';
-import { checkLeaders, prepareLeaders } from '../features/failover/leader-placement.js';
-import { stressLeases } from '../features/failover/leases.js';
-import { sampleRepeatedly } from '../features/key-samples.js';
-import { Emptying } from '../features/repair/emptying.js';
-import { SelfRepair } from '../features/repair/self-repair.js';
-import { runScenario, SIZE_DIVISOR } from '../features/replication/slow-follower.js';
-import { fillAndDeletePrefix } from '../features/scans/prefixes.js';
-import { deleteBesideWrites } from '../features/scans/range-deletes.js';
-import { ScanIndexOracle } from '../features/scans/scan-indexes.js';
-import { varyScanPeers } from '../features/scans/scan-peers.js';
-import { scanDuringBatch, scanFixedKeys, scanLiveKeys, writeFixedKeys } from '../features/scans/scans.js';
-import { Splits } from '../features/splits/splits.js';
-import { TopologyChanges } from '../features/topology/topology.js';
-import { checkWorkers, startWorkers } from '../features/topology/workers.js';
-import { addZones, checkZones, setInitialZones } from '../features/topology/zones.js';
-import { Transactions } from '../features/transactions/transactions.js';
-import { Upgrades } from '../features/upgrades.js';
-import { UserChanges } from '../features/user-changes.js';
-import { checkWrongClocksAreIsolated, setMinorityWrong, writeLongLivedKeys } from '../features/wrong-clocks.js';
-import { scaleAgeingLimits } from '../limits/ageing-patches.js';
-import { useSmallTables } from '../limits/small-tables.js';
-import type { Coverage, CoveredEvent } from './coverage.js';
-import { brief, type EventLog, keyViolation, lineAt, logKeyHistory } from './event-log.js';
-import { type Plan, type PlannedFault, SHORT_MS } from './plan.js';
-import { type Job, PROFILES, type Profile } from './profiles.js';
-import { hasColdReads, placementOf, type Run } from './runs.js';
+import { GENERAL_FAULTS } from '../faults/faults.js';
+import type { GreedyClients } from '../features/admission/greedy-clients.js';
+import type { Backups } from '../features/backups/backups.js';
+import type { Fault, Phases, Workload } from '../features/feature.js';
+import { FEATURES } from '../features/features.js';
+import type { Emptying } from '../features/repair/emptying.js';
+import type { SelfRepair } from '../features/repair/self-repair.js';
+import type { Splits } from '../features/splits/splits.js';
+import type { Transactions } from '../features/transactions/transactions.js';
+import { useLimits } from '../limits/limits.js';
+import type { Coverage } from './coverage.js';
+import { type EventLog, keyViolation, lineAt } from './event-log.js';
+import type { Plan, PlannedFault } from './plan.js';
+import type { Profile } from './profile.js';
 
-const GROUPS = 8;
 const SHARDS = 8;
 const KEYS_PER_SHARD = 8;
-/** The longest pause between two operations of a caller. */
-const REST_MS = 100;
 /** `forMs` counts the pauses between faults. With their durations, none starts later than this multiple of it. */
 const FAULT_WINDOW = 3;
-/** The pause for scans, and for the callers of a slow-follower scenario. */
-const LONG_REST_MS = 500;
-/** The flushes of a run with cold reads, and the longest pause between two of them. */
-const COLD_FLUSHES = 16;
-const FLUSH_PAUSE_MS = 800;
 /** Callers that are created during a run are numbered from here. */
 const EXTRA_CALLERS_FROM = 100;
 /** After healing, every key must be readable and all replicas must agree within this time. */
 const HEALING_MS = 60_000;
+/** All moves of replicas end within this time. */
+const SETTLING_MS = 120_000;
 /** A decommission must complete within this time, despite concurrent faults. */
 const DECOMMISSION_TIMEOUT_MS = 10 * 60_000;
-const WRITING_JOBS: readonly Job[] = ['write', 'transact', 'history', 'lock', 'prefix', 'view'];
-
-export interface RunReport extends Run {
-  /** Undefined if the run passed. */
-  readonly violation: string | undefined;
-  readonly operations: number;
-  readonly unknown: number;
-  /** Messages that were delivered more than 5 s after they were sent. */
-  readonly late: number;
-  readonly virtualMs: number;
-  /** How often each of the events in coverage.ts occurred. */
-  readonly coverage: Coverage;
-}
-
-/** Divides the size limits that scaled-sizes.ts has made adjustable. */
-const divideSizes = (divisor: number): void => {
-  const { NORI_SIZE_SETTERS: setters } = globalThis as { NORI_SIZE_SETTERS?: ((divisor: number) => void)[] };
-  for (const set of setters!) set(divisor);
-  Object.assign(globalThis, { NORI_SIZE_DIVISOR: divisor });
-};
 
 /**
- * A simulated cluster and its callers. {@link Simulation.run} goes through these steps:
+ * A simulated cluster and its callers. It knows no feature's workload or oracle. {@link Simulation.run} goes through
+ * these steps, and calls the features' {@link Phases} between them:
  *
  * 1. Start the nodes and connect the callers.
  * 2. Run the callers' workloads and the plan's fault sequences concurrently.
- * 3. Heal: release the links, and resume or restart every node. Complete the split, if the profile has one.
- * 4. Read every key, wait for the replicas to converge, and check the history for linearizability. Check the
- *    transactions and watches, if the profile has any.
- * 5. Check that the cluster has repaired itself, has its scan indexes and spans its zones, if the profile asks for
- *    that.
- * 6. Check the backups, if the profile takes any. One that loses its quorum is recovered instead of step 4.
+ * 3. Heal: release the links, and resume or restart every node. Complete the split, if there is one.
+ * 4. Run the isolated faults, one at a time.
+ * 5. Stop the callers, read every key, wait for the replicas to converge, and check the history for linearizability.
  *
  * All randomness comes from the plan's seeds. Adding, removing or reordering a draw changes what every seed does.
  */
 export class Simulation {
   readonly clock = new VirtualClock({ needsTurn: () => this.#net.needsTurn() });
   readonly rng: Rng;
+  readonly plan: Plan;
   readonly profile: Profile;
   /** The number of Raft groups, which a split changes. */
   groups: number;
   readonly wires: Wires;
   nodes: readonly SimulatedNode[];
   readonly callers: readonly Caller[];
-  /** The callers whose job is one of {@link WRITING_JOBS}, or all callers if there are none. */
+  /** The callers whose workload writes, or all callers if there are none. */
   readonly writers: readonly Caller[];
   /** The keys whose history is checked, by shard. */
   readonly families: readonly (readonly string[])[];
   readonly shared: SharedState;
-  /** Undefined unless the profile takes backups. */
-  readonly backups: Backups | undefined;
-  /** Undefined unless the profile repairs itself. */
-  readonly selfRepair: SelfRepair | undefined;
-  /** Undefined unless the profile has transactions. */
-  readonly transactions: Transactions | undefined;
-  /** Undefined unless the profile splits its group. */
-  readonly splits: Splits | undefined;
-  /** Undefined unless the profile has small budgets. */
-  readonly greedy: GreedyClients | undefined;
-  /** Undefined unless the profile empties replicas. */
-  readonly emptying: Emptying | undefined;
+  /** What a feature offers to others. Each is undefined in a run without that feature. */
+  backups?: Backups;
+  selfRepair?: SelfRepair;
+  transactions?: Transactions;
+  splits?: Splits;
+  greedy?: GreedyClients;
+  emptying?: Emptying;
   readonly coverage: Coverage = {};
   isHealed = false;
   #router: Router;
-  readonly #scanIndexes: ScanIndexOracle | undefined;
-  readonly #plan: Plan;
+  readonly #phases: readonly Phases[];
+  readonly #faults: Readonly<Record<string, Fault>>;
+  readonly #workloads: Readonly<Record<string, Workload>>;
   readonly #net: VirtualNet;
   readonly #log: EventLog;
-  #expiringKeys = 0;
   #joined: number;
   readonly #freshKeys: string[] = [];
   readonly #background: Promise<unknown>[] = [];
   readonly #extraCallers: Caller[] = [];
-  /** Keys that scans must return, with their values. */
-  #fixed: ReadonlyMap<string, string> = new Map();
-  /** Membership changes run one at a time, because losing two disks at once could legitimately lose data. */
-  #isChanging = false;
+  readonly #nodeListeners: ((node: SimulatedNode) => void)[] = [];
+  readonly #keptDown = new Set<SimulatedNode>();
+  #exclusive: Promise<unknown> = Promise.resolve();
   #isOver = false;
   /** Set while the callers must wait. Each one that does has added the function that lets it continue. */
   #parked: (() => void)[] | undefined;
 
   constructor(plan: Plan, hasher: KeyHasher, log: EventLog, logger?: Logger) {
-    this.#plan = plan;
-    this.profile = PROFILES[plan.profile];
-    this.groups = this.profile.groups ?? GROUPS;
-    this.#joined = plan.nodes;
-    const founders = Array.from({ length: plan.nodes }, (_, i) => `n${i + 1}`);
-    const sizeDivisor = this.profile.scenario === undefined ? 1 : SIZE_DIVISOR;
-    divideSizes(sizeDivisor);
-    Object.assign(globalThis, { NORI_KEPT_BYTES: this.profile.keptBytesMax });
-    useSmallTables(this.profile);
-    scaleAgeingLimits(this.profile.ages === true);
+    const { profile } = plan;
+    const features = plan.features.map((name) => FEATURES[name]);
+    this.plan = plan;
+    this.profile = profile;
+    this.groups = profile.groups;
+    this.#joined = profile.hosts;
+    this.#faults = Object.assign({}, GENERAL_FAULTS, ...features.flatMap((f) => [f.faults, f.isolatedFaults].flat()));
+    this.#workloads = Object.assign({ plain: plainCalls }, ...features.map(({ workloads }) => workloads));
+    const founders = Array.from({ length: profile.hosts }, (_, i) => `n${i + 1}`);
+    useLimits(profile);
     this.rng = new Rng(plan.seed);
-    this.selfRepair = this.profile.repairsItself ? new SelfRepair(this, this.rng.fork()) : undefined;
-    this.#scanIndexes = this.profile.checksScanIndexes ? new ScanIndexOracle(this) : undefined;
     this.wires = new Wires(this.clock, this.rng.fork());
-    this.#net = new VirtualNet(this.wires, sizeDivisor);
+    this.#net = new VirtualNet(this.wires, profile.sizeDivisor);
     this.#log = log;
-    stressLeases(this);
     const sim = this;
     this.#router = new Router(hasher, evenRanges(SHARD_COUNT, this.groups));
     this.shared = {
@@ -183,11 +128,9 @@ export class Simulation {
       writes: [],
       founders,
       installed: new Map(),
-      leaderPlacement: placementOf(plan),
-      hasColdReads: hasColdReads(plan),
       groups: this.groups,
       clocks: new ClockSpread(),
-      observer: this.selfRepair ?? this.#scanIndexes,
+      observers: [],
       get nodeIds() {
         return sim.nodes.map(({ nodeId }) => nodeId);
       },
@@ -198,16 +141,12 @@ export class Simulation {
     this.callers = plan.callers.map(
       ({ number, kind }) => new Caller(number, kind, this.shared, new Rng(plan.seed * 100 + number)),
     );
-    const writers = this.callers.filter((_, i) => WRITING_JOBS.includes(plan.callers[i]!.job));
+    const writers = this.callers.filter((_, i) => this.#workloads[plan.callers[i].workload].writes);
     this.writers = writers.length > 0 ? writers : this.callers;
     this.families = Array.from({ length: SHARDS }, (_, shard) =>
       Array.from({ length: KEYS_PER_SHARD }, (_, i) => `{s${shard}}${i}`),
     );
-    this.backups = this.profile.takesBackups ? new Backups(this, this.rng.fork()) : undefined;
-    this.transactions = this.profile.hasTransactions ? new Transactions(this, this.rng.fork()) : undefined;
-    this.splits = this.profile.splits ? new Splits(this, this.rng.fork()) : undefined;
-    this.greedy = this.profile.budgets && new GreedyClients(this, this.rng.fork());
-    this.emptying = this.profile.emptiesReplicas ? new Emptying(this, this.rng.fork()) : undefined;
+    this.#phases = features.flatMap(({ attach }) => attach?.(this, this.rng.fork()) ?? []);
   }
 
   /** A split has been committed. */
@@ -218,6 +157,11 @@ export class Simulation {
 
   get isOver(): boolean {
     return this.#isOver;
+  }
+
+  /** Ends the workloads and the features' work in the background. */
+  stop(): void {
+    this.#isOver = true;
   }
 
   /** A caller beside those of the plan. Its history is checked with theirs. */
@@ -234,10 +178,9 @@ export class Simulation {
     return key;
   }
 
-  /** Lets a call run in the background. The run waits for it before the final checks, and fails if it does. */
+  /** Lets a call run in the background. The run waits for it before the final checks, and fails at once if it does. */
   background(call: Promise<unknown>): void {
-    // Handled here so that it is reported once, by the run.
-    call.catch(() => {});
+    call.catch((error) => this.fail(error));
     this.#background.push(call);
   }
 
@@ -272,19 +215,13 @@ export class Simulation {
     });
   }
 
-  count(event: CoveredEvent, times = 1): void {
+  count(event: string, times = 1): void {
     if (times > 0) this.coverage[event] = (this.coverage[event] ?? 0) + times;
   }
 
   log(line: string): void {
     const atMs = this.clock.monotonic();
     this.#log(lineAt(atMs, line), atMs);
-  }
-
-  /** Picks a checked key from a skewed distribution, so that cold keys keep their values for a long time. */
-  #key(rng: Rng): string {
-    const family = this.families[Math.floor(SHARDS * rng.next() ** 3)]!;
-    return family[Math.floor(KEYS_PER_SHARD * rng.next() ** 2)]!;
   }
 
   pause(ms: number): Promise<void> {
@@ -297,26 +234,73 @@ export class Simulation {
     this.#net.reset(one, other);
   }
 
-  /** Runs `change` unless another membership change is in progress. */
-  async changeMembers(change: () => Promise<void>): Promise<void> {
-    if (this.#isChanging) return;
-    this.#isChanging = true;
-    await change();
-    this.#isChanging = false;
+  /**
+   * Runs the faults that remove a disk, a member or a host one after the other. Two at once could rightly lose data,
+   * or each wait for the quorum that the other has taken.
+   */
+  exclusively(fault: () => Promise<unknown>): Promise<void> {
+    const turn = this.#exclusive.then(fault);
+    this.#exclusive = turn;
+    return turn.then(() => {});
+  }
+
+  /** Like {@link Simulation.exclusively}, for a fault that counts on every other replica. No table is damaged meanwhile. */
+  whileIntact(fault: () => Promise<unknown>): Promise<void> {
+    return this.exclusively(() => this.selfRepair?.whileIntact(fault) ?? fault());
+  }
+
+  /** Cuts the power of nodes. No other fault restarts them before `work` has ended. */
+  async whileDown(nodes: readonly SimulatedNode[], work: () => Promise<unknown>): Promise<void> {
+    for (const node of nodes) {
+      node.kill(true);
+      this.#keptDown.add(node);
+    }
+    await work();
+    for (const node of nodes) this.#keptDown.delete(node);
+    await Promise.all(nodes.map((node) => this.restart(node)));
   }
 
   /** Starts a node that is down, if it still belongs to the cluster. */
   async restart(node: SimulatedNode): Promise<void> {
-    if (!node.isUp && this.nodes.includes(node)) await node.start();
+    if (!node.isUp && this.nodes.includes(node) && !this.#keptDown.has(node)) await node.start();
   }
 
-  /** Starts a new node that joins the cluster. */
+  /** Calls `listener` for each node, and for each later one before its first start. */
+  forEveryNode(listener: (node: SimulatedNode) => void): void {
+    for (const node of this.nodes) listener(node);
+    this.#nodeListeners.push(listener);
+  }
+
+  /** Starts a new node that joins the cluster. A further worker has its host's zone and clock. */
   async join(nodeId = `n${++this.#joined}`): Promise<SimulatedNode> {
     const node = new SimulatedNode(nodeId, this.shared, this.rng.fork());
+    const main = this.shared.nodeOf(hostOf(nodeId));
+    const zones = Map.groupBy(this.mainWorkers, ({ zone }) => zone);
+    node.zone = main?.zone ?? [...zones].sort(([, a], [, b]) => a.length - b.length)[0][0];
+    if (main?.wrongClockMs) node.setWrongClock(main.wrongClockMs);
+    for (const listener of this.#nodeListeners) listener(node);
     this.log(`${node.nodeId} joins`);
     this.nodes = [...this.nodes, node];
     await node.start();
     return node;
+  }
+
+  /** One node for each host. */
+  get mainWorkers(): SimulatedNode[] {
+    return this.nodes.filter(({ nodeId }) => hostOf(nodeId) === nodeId);
+  }
+
+  get hosts(): string[] {
+    return this.mainWorkers.map(({ nodeId }) => nodeId);
+  }
+
+  workersOn(host: string): SimulatedNode[] {
+    return this.nodes.filter(({ nodeId }) => hostOf(nodeId) === host);
+  }
+
+  /** The nodes that are the only worker of their host, so that they can lose their disk or leave by themselves. */
+  get loneNodes(): SimulatedNode[] {
+    return this.mainWorkers.filter(({ nodeId }) => this.workersOn(nodeId).length === 1);
   }
 
   /** Removes a node from the set that callers and faults choose from. */
@@ -342,84 +326,55 @@ export class Simulation {
 
   /** @throws Error that describes the first violation */
   async run(): Promise<void> {
-    const { sequences, forMs, seed, callers } = this.#plan;
-    const { hasWrongClocks, hasZones, hasWorkers, scenario, variesScanPeers } = this.profile;
-    const rng = this.rng.fork();
-    if (hasWrongClocks && rng.chance(0.3)) setMinorityWrong(this, rng);
-    const userChanges = this.profile.changesUsers ? new UserChanges(this, rng.fork()) : undefined;
-    if (variesScanPeers !== undefined && rng.chance(variesScanPeers)) varyScanPeers(this, rng);
-    if (hasZones) setInitialZones(this, rng);
-    const topology = this.profile.changesTopology ? new TopologyChanges(this, rng.fork()) : undefined;
-    const upgrades = this.profile.upgrades && new Upgrades(this, rng.fork());
+    const { sequences, isolated, forMs, seed, callers } = this.plan;
+    const each = async (phase: keyof Phases, ...args): Promise<void> => {
+      for (const phases of this.#phases) await phases[phase]?.(...args);
+    };
     await initialize(this, new Rng(seed));
     this.#checkNodes();
     this.log('the cluster serves');
-    const checkRestored = this.profile.startsFromRestore ? await startFromRestore(this, rng) : undefined;
-    if (this.profile.isReplacedFirst) await replaceAndReinstate(this, rng);
-    if (this.profile.checksLeaders) await prepareLeaders(this, rng, forMs);
+    await each('prepare');
     await Promise.all(this.callers.map((caller) => caller.connect()));
-    if (callers.some(({ job }) => job === 'scan')) this.#fixed = await writeFixedKeys(this, rng);
-    if (this.emptying !== undefined) await this.emptying.start();
-    await this.selfRepair?.start();
-    if (this.greedy !== undefined) await this.greedy.start();
-    const checkLongLivedKeys = hasWrongClocks || hasWorkers ? await writeLongLivedKeys(this) : undefined;
-    // A violation that a caller detects ends the run at once.
-    const workloads = Promise.all(
-      callers.map(({ job, number }, i) => this.#work(job, this.callers[i]!, new Rng(seed * 100 + 50 + number))),
-    );
-    if (hasZones) await Promise.race([addZones(this, rng), workloads]);
-    if (hasWorkers) await Promise.race([startWorkers(this, rng), workloads]);
-    if (topology !== undefined) await Promise.race([topology.start(), workloads]);
-    if (this.splits !== undefined) await Promise.race([this.splits.start(), workloads]);
-    const faults = sequences.map((queue) => this.#injectFaults(queue));
-    if (this.shared.hasColdReads) this.background(this.#keepFlushing(rng.fork()));
-    if (this.profile.samplesKeys)
-      this.background(sampleRepeatedly(this, rng.fork()).catch((error) => this.fail(error)));
-    if (this.greedy !== undefined) this.background(this.greedy.run());
-    if (userChanges !== undefined) this.background(userChanges.run());
-    if (upgrades !== undefined) faults.push(upgrades.run());
-    const backups = this.backups?.run();
-    if (backups !== undefined) this.background(backups);
-    if (scenario !== undefined) faults.push(runScenario(scenario, this, rng));
-    if (this.emptying !== undefined) faults.push(this.emptying.run());
-    if (this.profile.ages) faults.push(new Ageing(this, rng).live(Math.ceil(forMs / SHORT_MS)));
-    await Promise.race([Promise.all([this.pause(forMs), ...faults]), workloads]);
-    await this.#heal();
-    if (this.splits !== undefined) await Promise.race([this.splits.complete(), workloads]);
-    await Promise.race([this.pause(2000), workloads]);
-    let checkRecovery: (() => Promise<void>) | undefined;
-    if (this.profile.losesQuorum) {
-      this.backups!.stop();
-      await backups;
-      checkRecovery = await loseQuorumAndRecover(this, this.backups!.archive, rng);
+    await each('fill');
+    for (const [at, { workload, number }] of callers.entries()) {
+      this.background(this.#work(this.#workloads[workload], this.callers[at], new Rng(seed * 100 + 50 + number)));
     }
-    this.#isOver = true;
-    await Promise.all([workloads, ...this.#background]);
+    await each('begin');
+    const faults = sequences.map((sequence) => this.#injectFaults(sequence));
+    for (const { background } of this.#phases) if (background !== undefined) this.background(background());
+    await Promise.all([this.pause(forMs), ...faults, ...this.#phases.map(({ script }) => script?.())]);
+    await each('beforeHealing');
+    this.log('healing');
+    this.isHealed = true;
+    await this.release();
+    await each('settle');
+    for (const { fault, seed } of isolated) {
+      await this.calm();
+      await this.whileIntact(() => this.#faults[fault](this, new Rng(seed)));
+    }
+    await this.pause(2000);
+    const checkRest = await this.#phases.find(({ destroy }) => destroy)?.destroy();
+    this.stop();
+    await Promise.all(this.#background);
     this.#checkNodes();
-    if (this.transactions !== undefined) await this.transactions.check(checkRecovery === undefined);
-    if (checkRecovery !== undefined) {
+    await each('drain', checkRest === undefined);
+    if (checkRest !== undefined) {
       this.#checkHistory();
-      return checkRecovery();
+      await checkRest();
+      return;
     }
     await this.#readEverything();
     await this.converge([...this.families.flat(), ...this.#freshKeys]);
-    if (this.greedy !== undefined) await this.greedy.check();
-    await checkLongLivedKeys?.();
-    await checkRestored?.();
-    if (hasWrongClocks) await checkWrongClocksAreIsolated(this);
-    await userChanges?.check();
-    if (upgrades !== undefined) await upgrades.check();
     this.#checkHistory();
-    await this.selfRepair?.check();
-    await this.splits?.check();
-    await this.#scanIndexes?.check();
+    await each('check');
     await checkContact(this);
-    if (hasZones) await checkZones(this);
-    if (topology !== undefined) await topology.check();
-    if (hasWorkers) await checkWorkers(this);
-    if (this.profile.checksLeaders) await checkLeaders(this);
-    await this.transactions?.views?.checkReleased();
-    await this.backups?.check();
+    await each('end');
+  }
+
+  /** For a healed cluster: corrects the clocks, and waits until no replica moves. */
+  async calm(): Promise<void> {
+    for (const node of this.nodes) node.correctClock();
+    await this.eventually(SETTLING_MS, () => placementProblem(this));
   }
 
   get history(): HistoryOperation[] {
@@ -427,85 +382,42 @@ export class Simulation {
   }
 
   #checkNodes(): void {
-    for (const { nodeId, failure, mayBeRefused } of this.nodes) {
-      if (failure !== undefined && !mayBeRefused)
+    for (const { nodeId, failure, mayExit } of this.nodes) {
+      if (failure !== undefined && !mayExit)
         throw new Error(`${nodeId} exited: ${failure.message}`, { cause: failure });
     }
   }
 
-  async #work(job: Job, caller: Caller, rng: Rng): Promise<void> {
+  async #work({ step }: Workload, caller: Caller, rng: Rng): Promise<void> {
     for (let round = 1; !this.#isOver; round++) {
       if (this.#parked !== undefined) await new Promise<void>((resolve) => this.#parked!.push(resolve));
-      else if (job === 'none') await this.pause(1000);
-      else if (job === 'write') await this.#call(caller, rng);
-      else if (job === 'watch') await this.#watch(caller, rng);
-      else if (job === 'chain') await writeChainLink(this, caller, rng, round);
-      else if (job === 'prefix') await fillAndDeletePrefix(this, caller, rng, round);
-      else if (job === 'erase') await deleteBesideWrites(this, caller, rng, round);
-      else if (job === 'batch') await scanDuringBatch(this, caller, rng, round);
-      else if (job === 'scan' || job === 'scanLive') await this.#scan(job, caller, rng);
-      else await this.transactions!.work(job, caller, rng);
+      else await step(this, caller, rng, round);
     }
   }
 
-  async #call(caller: Caller, rng: Rng): Promise<void> {
-    const key = this.#key(rng);
-    const roll = rng.int(100);
-    if (this.profile.insertsKeys && rng.chance(0.3)) await caller.put(this.freshKey(rng));
-    else if (roll < 25) await caller.get(key);
-    else if (roll < 35) await caller.get(key, 'linearizable');
-    else if (roll < 65) await caller.put(key);
-    else if (roll < 90) await caller.compareAndSet(key);
-    else await caller.delete(key);
-    const { scenario, restMs = scenario === undefined ? REST_MS : LONG_REST_MS } = this.profile;
-    await this.pause(rng.next() * restMs);
-  }
-
-  /** Checks expiry in shards that few other writes advance the time of. */
-  async #watch(caller: Caller, rng: Rng): Promise<void> {
-    const key = `{quiet ${rng.int(SHARDS)}} burns ${++this.#expiringKeys}`;
-    if (rng.chance(0.5)) await caller.checkExpiry(key, () => this.#isOver);
-    else await caller.lock(key);
-  }
-
-  async #scan(job: Job, caller: Caller, rng: Rng): Promise<void> {
-    if (job === 'scan' && rng.chance(0.75)) await scanFixedKeys(this, caller, rng, this.#fixed);
-    else await scanLiveKeys(this, caller, rng);
-    await this.pause(rng.next() * LONG_REST_MS * (job === 'scan' ? 1 : 4));
-  }
-
   async #injectFaults(sequence: readonly PlannedFault[]): Promise<void> {
-    let untilMs = this.clock.monotonic() + FAULT_WINDOW * this.#plan.forMs;
+    let untilMs = this.clock.monotonic() + FAULT_WINDOW * this.plan.forMs;
     for (const [at, { afterMs, fault, seed }] of sequence.entries()) {
       // A split needs healthy voters, so it would otherwise come after most faults.
       if (this.splits !== undefined && at === sequence.length >> 1) {
         await this.splits.untilLaterStep();
-        untilMs = this.clock.monotonic() + FAULT_WINDOW * this.#plan.forMs;
+        untilMs = this.clock.monotonic() + FAULT_WINDOW * this.plan.forMs;
         await this.pause(afterMs % 300);
       } else await this.pause(afterMs);
       if (this.#isOver || this.clock.monotonic() > untilMs) return;
-      await FAULTS[fault](this, new Rng(seed));
+      await this.#faults[fault](this, new Rng(seed));
     }
   }
 
-  /** Few runs are long enough to fill a memtable, and only keys in tables can miss the cache. */
-  async #keepFlushing(rng: Rng): Promise<void> {
-    for (let flushes = 0; flushes < COLD_FLUSHES && !this.#isOver; flushes++) {
-      await this.pause(rng.next() * FLUSH_PAUSE_MS);
-      const node = rng.pick(this.nodes);
-      node.run(() => void node.flushTables());
-    }
-  }
-
-  async #heal(): Promise<void> {
-    this.log('healing');
-    this.isHealed = true;
+  /** Ends what the general faults have left: releases the links, and resumes or restarts every node. */
+  async release(): Promise<void> {
     this.wires.release();
     for (const node of this.nodes) {
       node.resume();
       node.delayTables(0);
-      await this.restart(node);
     }
+    await Promise.all(this.nodes.map((node) => this.restart(node)));
+    await this.splits?.complete();
   }
 
   async #readEverything(): Promise<void> {
@@ -544,65 +456,3 @@ export class Simulation {
     if (verdict.result !== 'linearizable') throw new Error(`The history could not be checked: ${verdict.result}`);
   }
 }
-
-/** Virtual time advances in steps of this length, and promises settle between the steps. */
-const STEP_MS = 1000;
-/** A run that takes more steps is livelocked. An ageing profile may take as many in each round. */
-const STEPS_MAX = 30 * 60;
-
-/** Runs a plan to its end, or to the first violation. */
-export const runSimulation = async (
-  plan: Plan,
-  hasher: KeyHasher,
-  log: EventLog = () => {},
-  logger?: Logger,
-): Promise<RunReport> => {
-  const sim = new Simulation(plan, hasher, log, logger);
-  for (const { useClock } of Object.values(BUILDS)) useClock(sim.clock);
-  // norikv-client uses Math.random for its backoff and its choice of nodes.
-  const { random } = Math;
-  const mathRandom = new Rng(plan.seed);
-  Math.random = () => mathRandom.next();
-  let isDone = false;
-  let violation: string | undefined;
-  globalThis.NORI_VIOLATION = undefined;
-  const fail = (symptom: Error) => {
-    if (isDone) return;
-    isDone = true;
-    // An assertion names the cause, also if a node has caught its error.
-    const error = globalThis.NORI_VIOLATION ?? symptom;
-    violation = brief(error.message);
-    logKeyHistory(error, sim.history, log);
-    sim.log(String(error.stack));
-  };
-  const checkAssertions = () => globalThis.NORI_VIOLATION && fail(globalThis.NORI_VIOLATION);
-  sim.run().then(() => {
-    checkAssertions();
-    isDone = true;
-  }, fail);
-  const stepsMax = STEPS_MAX * (sim.profile.ages ? Math.ceil(plan.forMs / SHORT_MS) : 1);
-  // An exception in a timer callback would end a node's process.
-  for (let step = 0; !isDone && step < stepsMax; step++) {
-    await sim.clock.advanceAsync(STEP_MS).catch(fail);
-    checkAssertions();
-  }
-  if (!isDone) fail(new Error('The run does not end'));
-  Math.random = random;
-  recordAppliesIn(undefined);
-  for (const caller of sim.callers) caller.close();
-  sim.greedy?.close();
-  for (const node of sim.nodes) node.kill(false);
-  // Connections need virtual time to close.
-  await sim.clock.advanceAsync(STEP_MS).catch(fail);
-  const { history } = sim;
-  return {
-    seed: plan.seed,
-    profile: plan.profile,
-    violation,
-    operations: history.length,
-    unknown: history.filter(({ output }) => typeof output === 'symbol' && output.description === 'unknown').length,
-    late: sim.wires.late,
-    virtualMs: sim.clock.monotonic(),
-    coverage: sim.coverage,
-  };
-};

@@ -3,10 +3,8 @@ import { expect, test } from 'vitest';
 import { lacking } from '../../../../../test/support/prerequisites.js';
 import { BASE, hasReleased } from '../../cluster/released-build.js';
 import { missingCoverage, totalCoverage } from './coverage.js';
-import { SHORT_MS } from './plan.js';
-import { PROFILES } from './profiles.js';
+import { needsReleasedBuild, planOf, type Run, SHORT_MS } from './plan.js';
 import { runSeeds, SEED_TIMEOUT_MS } from './run-seeds.js';
-import type { Run } from './runs.js';
 
 const { env } = process;
 const FOR_MS = Number(env.NORI_WORLD_MS ?? SHORT_MS);
@@ -14,9 +12,9 @@ const KEEPS_GOING = env.NORI_WORLD_KEEP_GOING !== undefined;
 /** Reducing a failing seed repeats it about this often. */
 const SHRINK_RUNS = 20;
 
-const canRun = ({ profile }: Run): boolean =>
+const canRun = (run: Run): boolean =>
   !(
-    'upgrades' in PROFILES[profile] &&
+    needsReleasedBuild(planOf(run)) &&
     lacking(hasReleased(BASE.commit), 'fetch the full git history (git fetch --unshallow)')
   );
 
@@ -37,16 +35,17 @@ export const testRuns = (title: string, wanted: readonly Run[], workers: number)
     });
     if (env.NORI_VERBOSE !== undefined) process.stdout.write(`${JSON.stringify(totalCoverage(results))}\n`);
     const failed = results.filter(({ violation }) => violation !== undefined);
-    const variables = `NORI_WORLD_PROFILE=${failed[0]?.profile} NORI_SEED=${failed[0]?.seed} NORI_WORLD_MS=${FOR_MS}`;
+    const named = runs.find(({ seed }) => seed === failed[0]?.seed)?.features;
+    const variables = `${named ? `NORI_WORLD_FEATURES=${named} ` : ''}NORI_SEED=${failed[0]?.seed} NORI_WORLD_MS=${FOR_MS}`;
     expect(
-      failed.map(({ seed, profile, violation }) => `seed ${seed} (${profile}): ${violation}`),
+      failed.map(({ seed, features, violation }) => `seed ${seed} (${features}): ${violation}`),
       `${variables} reproduces the first failure in seeds.integration.test.ts:\n${failed[0]?.lines.join('\n')}`,
     ).toEqual([]);
     expect(results).toHaveLength(runs.length);
-    for (const { seed, profile, operations } of results) {
+    for (const { seed, features, operations } of results) {
       // The final check alone reads 64 keys. A run that loses its quorum ends with other checks.
-      const finalReads = 'losesQuorum' in PROFILES[profile] ? 0 : 64;
-      expect(operations, `operations of seed ${seed} (${profile})`).toBeGreaterThan(finalReads);
+      const finalReads = features.includes('recovery') ? 0 : 63;
+      expect(operations, `operations of seed ${seed} (${features})`).toBeGreaterThan(finalReads);
     }
     expect(missingCoverage(results), 'events that no seed reached').toEqual([]);
   });

@@ -30,7 +30,9 @@ export class AdmissionOracle {
   /** Create it before the nodes start. */
   constructor(sim: Simulation) {
     this.#sim = sim;
-    for (const node of sim.nodes) node.onAdmission = (admission) => this.#watch(node, admission);
+    sim.forEveryNode((node) => {
+      node.onAdmission = (admission) => this.#watch(node, admission);
+    });
     const sample = (): void => {
       for (const [node, watched] of this.#watched) if (node.isUp) this.#checkBounds(node, watched);
       sim.clock.setTimer(SAMPLE_MS, sample);
@@ -41,7 +43,8 @@ export class AdmissionOracle {
   /** Call while the clients are idle but still connected, because closing an account would hide its leaks. */
   checkReleased(): Promise<void> {
     return this.#sim.eventually(RELEASE_MS, () => {
-      for (const [{ nodeId }, { admission }] of this.#watched) {
+      for (const [{ nodeId, isUp }, { admission }] of this.#watched) {
+        if (!isUp) continue;
         for (const [name, { used, waiting }] of Object.entries(admission.budgets)) {
           if (used !== 0 || waiting.size > 0)
             return `Idle ${nodeId} has ${used} of ${name} in use; ${waiting.size} wait`;

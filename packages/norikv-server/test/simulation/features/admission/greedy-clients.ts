@@ -1,4 +1,5 @@
 // Clients that ask for far more at once than the nodes' budgets hold, and clients that read slowly or not at all.
+
 import http2 from 'node:http2';
 import type { Process, Rng } from 'nori-testkit';
 import { OPERATION_KIND } from 'norikv-protocol';
@@ -8,6 +9,7 @@ import { PipelineClient, utf8 } from '../../../adapters/support/pipeline-client.
 import { connectClient, isExpectedError, type Version } from '../../clients/requesters.js';
 import { clientAddress } from '../../cluster/simulated-node.js';
 import type { Simulation } from '../../runner/simulation.js';
+import { because, type Feature } from '../feature.js';
 import { AdmissionOracle } from './admission-oracle.js';
 
 const VALUE_BYTES = 24 * 1024;
@@ -71,7 +73,7 @@ export class GreedyClients {
     const rng = this.#rng;
     // A follower forwards all gets of a new stream before it learns that their values are large.
     const followers = this.#sim.nodes.filter(({ parts }) => parts?.opened.log.leaderTerm(asGroupId(0)) === undefined);
-    this.#startReaders(rng.pick(followers).nodeId);
+    this.#startReaders(rng.pick(followers.length > 0 ? followers : this.#sim.nodes).nodeId);
     const work = async (client: NoriClient): Promise<void> => {
       for (const kind of rng.shuffle(['get', ...rng.shuffle(KINDS).slice(0, 2)] as const)) {
         await this.#sim.pause(rng.int(1500));
@@ -194,3 +196,35 @@ export class GreedyClients {
     this.#newest.set(key, Math.max(index, this.#newest.get(key) ?? 0));
   }
 }
+
+const BUDGET_BYTES = 384 * 1024;
+
+export const greedyClients: Feature = {
+  kind: 'workload',
+  weight: 0.5,
+  hosts: [1, 5],
+  excludes: {
+    largeValues: 'The budgets are scaled down to less than one such value',
+    retries: "Its faults hold a client's traffic",
+  },
+  excludesFaults: because(
+    "It holds a client's traffic, and a node may then disconnect a client that reads",
+    ...['requestsStalled', 'responsesHeld', 'lateDuplicate', 'allRestarted', 'consumerStalled'],
+  ),
+  configure(profile) {
+    Object.assign(profile.limits, {
+      ...{ requestBytes: BUDGET_BYTES, responseBytes: BUDGET_BYTES, windowBytes: BUDGET_BYTES },
+      ...{ watchResponseBytes: BUDGET_BYTES, peerOutboxBytes: BUDGET_BYTES },
+      ...{ operations: 128, unaryCalls: 64, waiters: 512 },
+    });
+  },
+  attach(sim, rng) {
+    const greedy = new GreedyClients(sim, rng);
+    sim.greedy = greedy;
+    return { fill: () => greedy.start(), script: () => greedy.run(), check: () => greedy.check() };
+  },
+  events: {
+    common: ['waited for operations', 'waited for responses', 'stalled client disconnected'],
+    rare: ['waited for requests', 'refused as overloaded'],
+  },
+};

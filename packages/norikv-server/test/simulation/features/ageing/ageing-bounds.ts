@@ -1,4 +1,4 @@
-// The oracles of the ageing profiles. No bound depends on the cluster's age.
+// The oracles of an ageing cluster. No bound depends on the cluster's age.
 import { GroupStateMachine } from '../../../../src/core/state-machine/group-state-machine.js';
 import { type GroupId, META_GROUP } from '../../../../src/domain/cluster/groups.js';
 import { startOf } from '../../../../src/ports/expiry-index.js';

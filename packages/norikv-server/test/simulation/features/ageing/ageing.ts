@@ -1,13 +1,16 @@
 // The life of a quiet cluster over months. ageing-bounds.ts has its oracles.
+
 import type { Rng } from 'nori-testkit';
 import type { Caller } from '../../clients/caller.js';
 import { connectClient, type Request } from '../../clients/requesters.js';
 import type { TextWrite } from '../../clients/txn-requests.js';
 import { plainWatch } from '../../clients/watch-streams.js';
 import { dataGroups, historyKeyIn, keyIn } from '../../cluster/replicas.js';
-import { FAULTS, type FaultName } from '../../faults/faults.js';
+import { GENERAL_FAULTS } from '../../faults/faults.js';
 import { examinedEntries } from '../../limits/ageing-patches.js';
+import { drawConstants } from '../../limits/constants.js';
 import type { Simulation } from '../../runner/simulation.js';
+import type { Feature } from '../feature.js';
 import { AgeingBounds } from './ageing-bounds.js';
 
 const HOUR_MS = 3_600_000;
@@ -37,8 +40,8 @@ const LARGE_VALUES_PER_TXN = 4;
 /** A poll of an empty queue may examine so many entries. */
 const POLL_ENTRIES_MAX = 50;
 
-const FAULTS_OF_ONE: readonly FaultName[] = ['paused', 'requestsStalled', 'responsesHeld', 'clientReset', 'jitter'];
-const FAULTS_OF_SEVERAL: readonly FaultName[] = [...FAULTS_OF_ONE, 'partitioned', 'peersReset', 'stopped'];
+const FAULTS_OF_ONE: readonly string[] = ['paused', 'requestsStalled', 'responsesHeld', 'clientReset', 'jitter'];
+const FAULTS_OF_SEVERAL: readonly string[] = [...FAULTS_OF_ONE, 'partitioned', 'peersReset', 'stopped'];
 
 const puts = (keys: readonly string[], value: string, ttlMs = 0): TextWrite[] =>
   keys.map((key) => ({ kind: 'put', key, value, ttlMs }));
@@ -55,7 +58,7 @@ const numbered = (count: number, keyOf: (number: string) => string): string[] =>
  * ones alike, and every timer that has become due fires. The product's intervals and ages keep their real values.
  * Deadlines such as {@link RECLAIM_MS} are measured without jumps.
  */
-export class Ageing {
+class Ageing {
   readonly #sim: Simulation;
   readonly #rng: Rng;
   readonly #bounds: AgeingBounds;
@@ -169,7 +172,7 @@ export class Ageing {
   /** The workloads of the plan's callers, whose histories the usual oracles check. */
   async #runCallers(): Promise<void> {
     const sim = this.#sim;
-    const fault = FAULTS[this.#rng.pick(sim.nodes.length > 1 ? FAULTS_OF_SEVERAL : FAULTS_OF_ONE)];
+    const fault = GENERAL_FAULTS[this.#rng.pick(sim.nodes.length > 1 ? FAULTS_OF_SEVERAL : FAULTS_OF_ONE)];
     sim.resumeCallers();
     await sim.pause(BUSY_MS / 2);
     await Promise.all([fault(sim, this.#rng.fork()), sim.pause(BUSY_MS / 2)]);
@@ -268,3 +271,29 @@ export class Ageing {
     checkNoWrites();
   }
 }
+
+/** A run has one round for so much of its time with faults. */
+const ROUND_MS = 3000;
+
+export const ageing: Feature = {
+  kind: 'script',
+  weight: 0.1,
+  needs: ['transactions', 'expiries', 'watches'],
+  hosts: [1, 3],
+  groups: [1, 4],
+  excludes: { smallTables: 'Its bounds on files and bytes assume its own sizes of tables' },
+  configure(profile) {
+    // The disk is judged by its values, so they are not compressed.
+    Object.assign(profile.settings, { memtableBytes: 1024 * 1024, blockCacheBytes: 256 * 1024, compression: 'none' });
+    // A table has a quarter of a memtable, as with the real sizes.
+    Object.assign(profile, { tables: { tableBytes: 256 * 1024 }, historyBytes: [64 * 1024], checksHealth: true });
+    Object.assign(profile, { constants: drawConstants(), insertShare: 0, restMs: 200 });
+  },
+  attach: (sim, rng) => ({ script: () => new Ageing(sim, rng).live(Math.ceil(sim.plan.forMs / ROUND_MS)) }),
+  events: {
+    common: [
+      ...['months lived', 'replay checked', 'space returned', 'poll skipped tombstones'],
+      ...['client came and went', 'idle without writes'],
+    ],
+  },
+};

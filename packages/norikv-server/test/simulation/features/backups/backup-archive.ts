@@ -13,7 +13,9 @@ import { restoreBackup } from '../../../../src/backup/restore/restore.js';
 import { DirectoryStore } from '../../../../src/backup/stores/directory-store.js';
 import type { KvNode } from '../../../../src/ports/kv.js';
 import { compareShares } from '../../../backup/restore/shares.js';
+import { isRecorded } from '../../clients/caller.js';
 import { PlainRequester, TIMEOUT_MS } from '../../clients/requesters.js';
+import { recordAppliesIn } from '../../cluster/applied-log.js';
 import { DATA_DIR, type SharedState, SimulatedNode } from '../../cluster/simulated-node.js';
 import type { Simulation } from '../../runner/simulation.js';
 import { checkRows, type Expectation, isAcknowledged } from './backup-oracles.js';
@@ -78,7 +80,11 @@ export class BackupArchive {
   }
 
   #checkRows(rows: readonly KeyRow[], expectation: Expectation): void {
-    checkRows(this.#sim.transactions?.checkRestored(rows, expectation) ?? rows, expectation);
+    this.#sim.transactions!.checkRestored(rows, expectation);
+    checkRows(
+      rows.filter(({ key }) => isRecorded(Buffer.from(key).toString())),
+      expectation,
+    );
   }
 
   async plan(id: string, members: readonly PlannedNode[], groupCount: number, more = {}): Promise<RestorePlan> {
@@ -124,6 +130,8 @@ export class BackupArchive {
    */
   async checkRestore(id: string, expectation: Expectation): Promise<void> {
     const [sim, rng] = [this.#sim, this.#rng];
+    // A restored node has another log.
+    recordAppliesIn(undefined);
     const groups = rng.chance(0.5) ? sim.groups : rng.pick([5, 24]);
     sim.log(`${expectation.name} is restored into ${groups} groups`);
     const plan = await this.plan(id, [{ id: RESTORED_NODE, zone: '', workers: 1 }], groups);
@@ -132,6 +140,8 @@ export class BackupArchive {
       ...sim.shared,
       groups,
       splits: undefined,
+      observers: [],
+      installed: new Map(),
       endpoints: new Map(),
       founders: [RESTORED_NODE],
       nodeIds: [RESTORED_NODE],

@@ -1,4 +1,5 @@
-// The workload and the faults of the profiles that take backups.
+// Full, incremental, throttled and interrupted backups, and frequent cuts through any node.
+
 import type { Rng } from 'nori-testkit';
 import { takeBackup } from '../../../../src/backup/take/take-backup.js';
 import { toHex } from '../../../../src/domain/codec/hex.js';
@@ -6,7 +7,9 @@ import { NodeError } from '../../../../src/domain/node-error.js';
 import type { BackupSource, Cut } from '../../../../src/ports/backup.js';
 import type { Caller } from '../../clients/caller.js';
 import type { SimulatedNode } from '../../cluster/simulated-node.js';
+import { someFaults } from '../../faults/faults.js';
 import type { Simulation } from '../../runner/simulation.js';
+import type { Feature } from '../feature.js';
 import { BackupArchive } from './backup-archive.js';
 import { checkCut, type ObservedCut } from './backup-oracles.js';
 import { backupSource } from './backup-source.js';
@@ -31,6 +34,7 @@ export class Backups {
   readonly #rng: Rng;
   readonly #cuts: { readonly cut: Cut; readonly beganAt: number; readonly backupId: string | undefined }[] = [];
   #isStopped = false;
+  #running: Promise<unknown> = Promise.resolve();
 
   constructor(sim: Simulation, rng: Rng) {
     this.#sim = sim;
@@ -39,13 +43,15 @@ export class Backups {
   }
 
   /** Resolves after {@link Backups.stop}, or when the run is over. */
-  async run(): Promise<void> {
+  run(): Promise<unknown> {
     this.archive.clusterId = toHex(this.#sim.nodes[0]!.service!.cluster().clusterId);
-    await Promise.all([this.#backUpRepeatedly(this.#rng.fork()), this.#cutRepeatedly(this.#rng.fork())]);
+    this.#running = Promise.all([this.#backUpRepeatedly(this.#rng.fork()), this.#cutRepeatedly(this.#rng.fork())]);
+    return this.#running;
   }
 
-  stop(): void {
+  stop(): Promise<unknown> {
     this.#isStopped = true;
+    return this.#running;
   }
 
   get #isOver(): boolean {
@@ -54,7 +60,7 @@ export class Backups {
 
   async #backUpRepeatedly(rng: Rng): Promise<void> {
     for (let count = 1; count < BACKUPS_MAX && !this.#isOver; count++) {
-      await this.#sim.pause(rng.range(0, this.#sim.profile.changesMembers ? 5000 : 2000));
+      await this.#sim.pause(rng.range(0, this.#sim.profile.has.membership ? 5000 : 2000));
       if (rng.chance(0.2)) await this.#interrupt(rng);
       await this.#backUp(rng);
     }
@@ -139,6 +145,7 @@ export class Backups {
   async #checkMissedReport(): Promise<void> {
     const sim = this.#sim;
     const [missing, informed] = this.#rng.shuffle(sim.nodes.filter((node) => node.parts !== undefined));
+    if (informed === undefined) return;
     const timeOf = (node: SimulatedNode): number => node.parts?.backups.lastBackup.timeMs ?? 0;
     missing!.kill(this.#rng.chance(0.5));
     await backupSource(sim, this.#rng, { name: 'backup', endpoint: informed! }).recordBackup(sim.clock.now());
@@ -165,25 +172,14 @@ export class Backups {
 }
 
 /** One write of a chain that goes through many groups. Each begins right after the previous one has completed. */
-export const writeChainLink = async (sim: Simulation, caller: Caller, rng: Rng, round: number): Promise<void> => {
+const writeChainLink = async (sim: Simulation, caller: Caller, rng: Rng, round: number): Promise<void> => {
   const key = `{chain ${rng.int(CHAIN_KEYS)}}`;
   await caller.send({ kind: 'put', key, value: `${caller.name}.${round}`, ttlMs: rng.chance(0.2) ? TTL_MS : 0 });
-  if (rng.chance(0.05)) await sim.pause(rng.range(0, 300));
-};
-
-/** Single links stall briefly, so the steps of a cut reach the leaders far apart while all groups keep committing. */
-export const linksStutter = async (sim: Simulation, rng: Rng): Promise<void> => {
-  sim.log('links between nodes stall briefly, one after the other');
-  for (let i = 0; i < 12; i++) {
-    const [from, to] = rng.shuffle(sim.nodes);
-    const forMs = rng.chance(0.2) ? rng.range(250, 400) : rng.range(20, 100);
-    sim.wires.hold(from!.nodeId, to!.nodeId, forMs);
-    await sim.pause(forMs);
-  }
+  if (rng.chance(sim.isHealed ? 0.5 : 0.1)) await sim.pause(rng.range(0, 2 * sim.profile.restMs));
 };
 
 /** A paused node coordinates cuts before it learns that other nodes have taken over its groups. */
-export const cutsAtDeposedLeader = async (sim: Simulation, rng: Rng): Promise<void> => {
+const cutsAtDeposedLeader = async (sim: Simulation, rng: Rng): Promise<void> => {
   const view = rng.pick(sim.nodes).service?.cluster();
   const leader = view?.stores[(view.shardLeaders[0] ?? 0) - 1];
   const node = sim.nodes.find(({ nodeId }) => nodeId === leader?.nodeId) ?? rng.pick(sim.nodes);
@@ -195,4 +191,20 @@ export const cutsAtDeposedLeader = async (sim: Simulation, rng: Rng): Promise<vo
   }
   await sim.pause(rng.range(5, 100));
   node.resume();
+};
+
+export const backups: Feature = {
+  kind: 'workload',
+  needs: ['appliedLog'],
+  configure(profile) {
+    profile.checksHealth = true;
+  },
+  workloads: { chain: { callers: ['plain', 'forwarded'], step: writeChainLink } },
+  faults: [{ cutsAtDeposedLeader, ...someFaults('linksStutter', 'paused') }],
+  attach(sim, rng) {
+    const taken = new Backups(sim, rng);
+    sim.backups = taken;
+    return { background: () => taken.run(), settle: () => taken.stop(), end: () => taken.check() };
+  },
+  events: { common: ['restored total checked'], rare: ['expired after a restore', 'part committed by a restore'] },
 };

@@ -1,4 +1,5 @@
-// The end of a run of the `recovery` profile: nodes fail permanently under load, and the rest is recovered.
+// In the end, hosts fail permanently under load, and the rest is recovered.
+
 import type { Rng } from 'nori-testkit';
 import { BackupError } from '../../../../src/backup/backup-error.js';
 import { recover } from '../../../../src/backup/recover/recover.js';
@@ -6,6 +7,7 @@ import type { GroupId } from '../../../../src/domain/cluster/groups.js';
 import { NodeError } from '../../../../src/domain/node-error.js';
 import type { SimulatedNode } from '../../cluster/simulated-node.js';
 import type { Simulation } from '../../runner/simulation.js';
+import { atLeast, type Feature } from '../feature.js';
 import type { BackupArchive } from './backup-archive.js';
 import { isAcknowledged } from './backup-oracles.js';
 import { backupSource } from './backup-source.js';
@@ -18,18 +20,19 @@ const ATTEMPTS_MAX = 30;
  * begins after the first step and is acknowledged is in a survivor's log, though perhaps not known to be committed.
  * @returns the check of the result, to be called once all writes have an outcome
  */
-export const loseQuorumAndRecover = async (
+const loseQuorumAndRecover = async (
   sim: Simulation,
   archive: BackupArchive,
   rng: Rng,
 ): Promise<() => Promise<void>> => {
-  const [last, ...first] = rng.shuffle(sim.nodes).slice(0, sim.nodes.length === 3 ? 2 : rng.pick([2, 3]));
-  const lost = [...first, last!].map(({ nodeId }) => nodeId);
-  for (const node of first) lose(sim, node);
+  const hosts = rng.shuffle(sim.hosts).slice(0, sim.hosts.length < 5 ? 2 : rng.pick([2, 3]));
+  const [last, ...first] = hosts.map((host) => sim.workersOn(host));
+  const lost = [...first.flat(), ...last].map(({ nodeId }) => nodeId);
+  for (const node of first.flat()) lose(sim, node);
   const firstLossAt = sim.clock.monotonic();
   await sim.pause(rng.chance(0.2) ? 0 : rng.range(2000, 4000));
   await nextAcknowledgement(sim);
-  lose(sim, last!);
+  for (const node of last) lose(sim, node);
 
   await sim.pause(rng.range(0, 3000));
   // A survivor may lose power once the copying has begun.
@@ -56,6 +59,7 @@ export const loseQuorumAndRecover = async (
   await sim.pause(2000);
 
   return () => {
+    for (const node of sim.nodes) node.kill(false);
     const { writes } = sim.shared;
     const intact = new Set(plan.groups.filter(({ hasQuorum }) => hasQuorum).map(({ group }) => group));
     const acknowledged = writes.filter(isAcknowledged);
@@ -105,4 +109,17 @@ const retry = async <T>(sim: Simulation, command: () => Promise<T>): Promise<T> 
       await sim.pause(1000);
     }
   }
+};
+
+export const recovery: Feature = {
+  kind: 'fault',
+  weight: 0.5,
+  needs: ['backups'],
+  hosts: atLeast(3),
+  attach: (sim, rng) => ({
+    async destroy() {
+      await sim.selfRepair?.whileIntact(async () => {});
+      return loseQuorumAndRecover(sim, sim.backups!.archive, rng);
+    },
+  }),
 };

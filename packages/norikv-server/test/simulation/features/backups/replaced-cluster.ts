@@ -1,5 +1,5 @@
-// The start of the `replaced` profile: restored clusters take over some machines of the running one, which must stop
-// exactly when one of them replaces it. It is then reinstated, and the profile's faults and callers run on it.
+// Before the faults, restored clusters take over some machines of the running one, which must stop exactly when one
+// of them replaces it. It is then reinstated, and the faults and callers run on it.
 import { successorClusterId } from 'norikv-protocol';
 import { takeBackup } from '../../../../src/backup/take/take-backup.js';
 import { toHex } from '../../../../src/domain/codec/hex.js';
@@ -7,7 +7,7 @@ import { PlainRequester } from '../../clients/requesters.js';
 import { dataGroups, keyIn } from '../../cluster/replicas.js';
 import { BackupArchive } from './backup-archive.js';
 import { backupSource } from './backup-source.js';
-import { checkKeys, startAll, writeKeys } from './restored-cluster.js';
+import { checkKeys, ONE_HISTORY, startAll, writeKeys } from './restored-cluster.js';
 
 /** Longer than the retry of a gossip join. */
 const MEETING_MS = 12_000;
@@ -43,7 +43,7 @@ const restart = async (nodes) => {
   await startAll(nodes);
 };
 
-export const replaceAndReinstate = async (sim, rng) => {
+const replaceAndReinstate = async (sim, rng) => {
   const { clock, wires } = sim;
   const archive = new BackupArchive(sim, rng.fork());
   const clusterId = toHex(sim.nodes[0].service.cluster().clusterId);
@@ -151,4 +151,17 @@ export const replaceAndReinstate = async (sim, rng) => {
   } else sim.count('replaced without a quorum');
   await checkKeys(sim, kept);
   sim.count('reinstated');
+};
+
+export const replaced = {
+  kind: 'fault',
+  weight: 0.3,
+  hosts: [3, 5],
+  groups: [1, 24],
+  excludes: { ...ONE_HISTORY, restored: 'Its successors derive their IDs from a cluster without a predecessor' },
+  attach: (sim, rng) => ({ prepare: () => replaceAndReinstate(sim, rng) }),
+  events: {
+    common: ['reinstated'],
+    rare: ['stopped by the successor', 'stopped by a member', 'replaced with a quorum', 'replaced without a quorum'],
+  },
 };

@@ -1,4 +1,5 @@
-// The start and the oracle of the `restored` profile, whose faults hit a cluster that was restored from a plan.
+// Before the faults, the cluster is backed up, and replaced by one that is restored from a plan.
+
 import { MemoryFileSystem } from 'nori-io/memory';
 import type { Rng } from 'nori-testkit';
 import { takeBackup } from '../../../../src/backup/take/take-backup.js';
@@ -8,6 +9,7 @@ import type { Version } from '../../clients/requesters.js';
 import { dataGroups, keyIn, metaState, placementProblem } from '../../cluster/replicas.js';
 import type { SimulatedNode } from '../../cluster/simulated-node.js';
 import type { Simulation } from '../../runner/simulation.js';
+import type { Feature } from '../feature.js';
 import { runCheck } from '../repair/consistency-checks.js';
 import { BackupArchive } from './backup-archive.js';
 import { backupSource } from './backup-source.js';
@@ -91,7 +93,7 @@ const restoreMemberAgain = async (sim: Simulation, rng: Rng, restore: Restore): 
  * Backs up the running cluster, and replaces it by a restored one. One member may still be absent afterwards.
  * @returns the final check
  */
-export const startFromRestore = async (sim: Simulation, rng: Rng): Promise<() => Promise<void>> => {
+const startFromRestore = async (sim: Simulation, rng: Rng): Promise<() => Promise<void>> => {
   const { clock } = sim;
   const archive = new BackupArchive(sim, rng.fork());
   const clusterId = toHex(sim.nodes[0]!.service!.cluster().clusterId);
@@ -101,10 +103,10 @@ export const startFromRestore = async (sim: Simulation, rng: Rng): Promise<() =>
   const randomBytes = (length: number): Uint8Array => rng.bytes(length);
   const { backup } = await archive.write((writer) => takeBackup({ source, writer, clusterId, clock, randomBytes }));
 
-  const hasZones = rng.chance(0.5);
+  const hasZones = rng.chance(0.5) && !sim.profile.has.zones;
   for (const [at, node] of sim.nodes.entries()) {
     node.kill(true);
-    node.zone = hasZones ? `zone${at % 3}` : '';
+    node.zone ||= hasZones ? `zone${at % 3}` : '';
   }
   const members = sim.nodes.map(({ nodeId, zone }) => ({ id: nodeId, zone, workers: 1 }));
   const plan = await archive.plan(backup.id, members, sim.groups);
@@ -144,4 +146,25 @@ export const startFromRestore = async (sim: Simulation, rng: Rng): Promise<() =>
     if (unequal !== undefined) throw new Error(`The check of the restored group ${unequal} does not report equal`);
     sim.count('check passed');
   };
+};
+
+export const ONE_HISTORY = { appliedLog: 'The applied log models one cluster, which begins with an empty store' };
+
+export const restored: Feature = {
+  kind: 'fault',
+  weight: 0.5,
+  hosts: [3, 7],
+  groups: [1, 24],
+  excludes: ONE_HISTORY,
+  attach(sim, rng) {
+    let checkRestored: () => Promise<void>;
+    return { prepare: async () => (checkRestored = await startFromRestore(sim, rng)), check: () => checkRestored() };
+  },
+  events: {
+    common: ['check passed'],
+    rare: [
+      ...['started without snapshots', 'member starts late', 'member starts empty'],
+      ...['plan run twice', 'second copy refused'],
+    ],
+  },
 };

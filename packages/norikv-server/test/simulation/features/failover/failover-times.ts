@@ -1,9 +1,11 @@
 // How long a failover takes, and the faults that must cause none. Each needs a cluster without another fault.
+
 import type { Rng } from 'nori-testkit';
 import { META_GROUP } from '../../../../src/domain/cluster/groups.js';
 import { dataGroups, placementProblem, raftStatus } from '../../cluster/replicas.js';
 import type { SimulatedNode } from '../../cluster/simulated-node.js';
 import type { Simulation } from '../../runner/simulation.js';
+import type { Feature } from '../feature.js';
 import { writeAll } from './impaired-nodes.js';
 
 /** The longest times until every group has acknowledged a write. */
@@ -100,15 +102,22 @@ const keepLeaders = async (sim: Simulation, rng: Rng): Promise<void> => {
     await sim.pause(2000);
     if (terms(sim) !== before) throw new Error(`The terms have changed from ${before} to ${terms(sim)}`);
   }
-  // The final checks need more operations than their own.
-  await sim.callers[0]!.put(sim.freshKey(rng));
   sim.count('leaders kept');
 };
 
-export const failoversTimed = async (sim: Simulation, rng: Rng): Promise<void> => {
-  if (sim.coverage['leaders kept'] !== undefined) return;
-  await keepLeaders(sim, rng);
-  for (const fault of rng.shuffle(Object.keys(GAPS_MS) as (keyof typeof GAPS_MS)[])) {
-    await replaceLeader(sim, rng, fault);
-  }
+export const failoverTimes: Feature = {
+  kind: 'fault',
+  weight: 0.3,
+  hosts: [3, 7],
+  groups: [1, 24],
+  excludes: { leases: 'Its false hints and drifting clocks change the times of elections' },
+  attach: (sim, rng) => ({
+    // An idle cluster needs the callers to have stopped.
+    async check() {
+      await sim.calm();
+      await keepLeaders(sim, rng);
+      for (const fault of rng.shuffle(Object.keys(GAPS_MS))) await replaceLeader(sim, rng, fault);
+    },
+  }),
+  events: { common: ['leaders kept', ...Object.keys(GAPS_MS).map((fault) => `failover after ${fault}`)] },
 };

@@ -1,10 +1,12 @@
 // Lasting faults of one link or one disk, and the progress that the cluster must make while they last. Each needs a
 // cluster without another fault that takes a node or a link away.
+
 import type { Rng } from 'nori-testkit';
 import { META_GROUP } from '../../../../src/domain/cluster/groups.js';
 import { dataGroups, hostOf, keyIn, placementProblem } from '../../cluster/replicas.js';
 import type { SimulatedNode } from '../../cluster/simulated-node.js';
 import type { Simulation } from '../../runner/simulation.js';
+import type { Feature } from '../feature.js';
 
 /** Longer than the longest time that an impairment outlasts its fault. */
 const RECOVERY_MS = 120_000;
@@ -24,7 +26,6 @@ const STALLS_MS = { 'large packets': 4000, bulk: 4000, control: 6000, responses:
 const NOTHING = new Uint8Array(0);
 const LARGE = new Uint8Array(2000);
 const isImpaired = (node: SimulatedNode): boolean => node.parts!.cluster.fitness!.impairments.length > 0;
-const workersOn = (sim: Simulation, host: string) => sim.nodes.filter(({ nodeId }) => hostOf(nodeId) === host);
 
 const leaderAmong = (sim: Simulation, nodes: readonly SimulatedNode[]): string | undefined => {
   const groups = [META_GROUP, ...dataGroups(sim)];
@@ -104,7 +105,7 @@ const prepare = async (sim: Simulation): Promise<void> => {
 
 const linkLost = async (sim: Simulation, rng: Rng): Promise<void> => {
   await prepare(sim);
-  const [senders, receivers] = rng.shuffle(sim.shared.founders).map((host) => workersOn(sim, host));
+  const [senders, receivers] = rng.shuffle(sim.hosts).map((host) => sim.workersOn(host));
   const how = rng.pick(['refused', 'dropped', 'held'] as const);
   const links = senders!.flatMap((from) => receivers!.map((to) => [from.nodeId, to.nodeId] as const));
   if (rng.chance(0.25)) links.push(...links.map(([from, to]) => [to, from] as const));
@@ -129,7 +130,7 @@ const linkLost = async (sim: Simulation, rng: Rng): Promise<void> => {
 
 const diskSlowed = async (sim: Simulation, rng: Rng): Promise<void> => {
   await prepare(sim);
-  const slow = workersOn(sim, rng.pick(sim.shared.founders));
+  const slow = sim.workersOn(rng.pick(sim.hosts));
   const syncMs = rng.range(300, 600);
   sim.log(`each sync of ${slow[0]!.nodeId} takes ${syncMs} ms`);
   for (const node of slow) node.delaySyncs(syncMs);
@@ -147,11 +148,11 @@ const diskSlowed = async (sim: Simulation, rng: Rng): Promise<void> => {
 /** A host is closed to all others, and then opens to one of them seconds before the rest. That impairs no other. */
 const hostClosed = async (sim: Simulation, rng: Rng): Promise<void> => {
   await prepare(sim);
-  const [host, ...others] = rng.shuffle(sim.shared.founders);
-  const closed = workersOn(sim, host!);
+  const [host, ...others] = rng.shuffle(sim.hosts);
+  const closed = sim.workersOn(host!);
   for (const hosts of [others, others.slice(1)]) {
     sim.log(`${host} is closed to ${hosts}`);
-    for (const from of hosts.flatMap((other) => workersOn(sim, other))) {
+    for (const from of hosts.flatMap((other) => sim.workersOn(other))) {
       for (const to of closed) sim.shared.net.block(from.nodeId, to.nodeId, 'refused');
     }
     await sim.pause(5000);
@@ -166,7 +167,7 @@ const leaderStalled = async (sim: Simulation, rng: Rng): Promise<void> => {
   await prepare(sim);
   const group = rng.pick(dataGroups(sim));
   const leader = sim.nodes.find(({ parts }) => parts!.opened.log.mayLead(group)) ?? sim.nodes[0]!;
-  const faulty = workersOn(sim, hostOf(leader.nodeId));
+  const faulty = sim.workersOn(hostOf(leader.nodeId));
   const healthy = sim.nodes.filter((node) => !faulty.includes(node));
   const lost = rng.pick(Object.keys(STALLS_MS) as (keyof typeof STALLS_MS)[]);
   sim.log(`${hostOf(leader.nodeId)} loses ${lost}`);
@@ -195,4 +196,16 @@ const leaderStalled = async (sim: Simulation, rng: Rng): Promise<void> => {
   await recovered(sim);
 };
 
-export const IMPAIRMENT_FAULTS = { linkLost, diskSlowed, hostClosed, leaderStalled };
+export const impairedNodes: Feature = {
+  kind: 'fault',
+  hosts: [3, 7],
+  groups: [1, 24],
+  isolatedFaults: { linkLost, diskSlowed, hostClosed, leaderStalled },
+  events: {
+    rare: [
+      ...['refused', 'dropped', 'held'].map((how) => `progress with traffic ${how}`),
+      ...Object.keys(STALLS_MS).map((lost) => `progress without ${lost}`),
+      ...['progress with a slow disk', 'host closed'],
+    ],
+  },
+};

@@ -1,7 +1,9 @@
 // The workload and the oracle of `leader-placement`. A seed selects one of its three values.
+
 import type { Rng } from 'nori-testkit';
 import { dataGroups, hasStarted, plannedNodes, raftStatus } from '../../cluster/replicas.js';
 import type { Simulation } from '../../runner/simulation.js';
+import { atLeast, type Feature } from '../feature.js';
 
 /** Longer than any calm period that `auto` requires at first, plus the transfers. */
 const PLACING_MS = 120_000;
@@ -25,8 +27,8 @@ const expectGathered = (sim: Simulation): Promise<void> =>
   });
 
 /** With `auto`, waits until three idle nodes have gathered their leaders, and overloads them during the faults. */
-export const prepareLeaders = async (sim: Simulation, rng: Rng, faultsMs: number): Promise<void> => {
-  if (sim.shared.leaderPlacement !== 'auto' || sim.nodes.length !== 3) return;
+const prepareLeaders = async (sim: Simulation, rng: Rng, faultsMs: number): Promise<void> => {
+  if (sim.profile.settings.leaderPlacement !== 'auto' || sim.nodes.length !== 3) return;
   await expectGathered(sim);
   sim.log('the leaders are gathered');
   sim.clock.setTimer(rng.range(0, faultsMs), () => {
@@ -36,15 +38,26 @@ export const prepareLeaders = async (sim: Simulation, rng: Rng, faultsMs: number
 };
 
 /** @throws Error unless the leaders of a healed cluster reach their placement */
-export const checkLeaders = async (sim: Simulation): Promise<void> => {
-  if (sim.shared.leaderPlacement === 'gather') await expectGathered(sim);
-  if (!sim.nodes.some((node) => node.isOverloaded)) return;
+const checkLeaders = async (sim: Simulation): Promise<void> => {
   // A clock jump can outlast the healing, and a node with a wrong clock avoids leading.
-  for (const node of sim.nodes) node.correctClock();
+  await sim.calm();
+  if (sim.profile.settings.leaderPlacement === 'gather') await expectGathered(sim);
+  if (!sim.nodes.some((node) => node.isOverloaded)) return;
   await sim.eventually(PLACING_MS, () => {
     const leaders = new Set(leadersBySet(sim).flatMap((set) => [...set]));
-    return sim.nodes.every(({ nodeId }) => leaders.has(nodeId))
+    return leaders.size >= Math.min(sim.nodes.length, 3) && !leaders.has(undefined)
       ? undefined
       : `Only ${[...leaders]} lead under overload`;
   });
+};
+
+export const leaderPlacement: Feature = {
+  kind: 'workload',
+  hosts: atLeast(3),
+  groups: atLeast(3),
+  excludes: { replicationFactor: 'Its leader zones overrule the placement' },
+  configure(profile, rng) {
+    profile.settings.leaderPlacement = rng.pick(['auto', 'gather']);
+  },
+  attach: (sim, rng) => ({ fill: () => prepareLeaders(sim, rng, sim.plan.forMs), check: () => checkLeaders(sim) }),
 };

@@ -1,5 +1,6 @@
 // Short leases under the worst conditions: false hints of a crash, a promise that changes with every frame, and clocks
 // at the limit of their drift. No replica may hold a lease once a later term has a leader, and so before it commits.
+
 import { type DriverClock, MultiRaft, type MultiRaftOptions, type PeerReceiver, type PeerTransport } from 'nori-raft';
 import type { Rng } from 'nori-testkit';
 import type { GroupDriver } from '../../../../../nori-raft/src/multi/group-driver.js';
@@ -7,6 +8,7 @@ import { FRAME_KIND } from '../../../../../nori-raft/src/multi/wire/frame-format
 import { slowestRate } from '../../../../../nori-raft/test/sim/node-clock.js';
 import type { NodeClock } from '../../cluster/node-clock.js';
 import type { Simulation } from '../../runner/simulation.js';
+import { because, type Feature } from '../feature.js';
 
 /** nori-raft's default, which the server keeps. */
 const CLOCK_DRIFT = 0.1;
@@ -39,6 +41,11 @@ class Leases {
     this.#sim = sim;
     this.#rng = rng;
     this.#falseHintRate = rng.pick([0.02, 0.3, 1]);
+  }
+
+  /** False for a node of a later run, and for one that an oracle has restored. */
+  isFor({ nodeId }: MultiRaftOptions): boolean {
+    return !this.#sim.isOver && this.#sim.shared.nodeOf(nodeId) !== undefined;
   }
 
   async open(options: MultiRaftOptions): Promise<MultiRaft> {
@@ -115,16 +122,12 @@ class Leases {
 }
 
 const openMultiRaft = MultiRaft.open;
-let leases: Leases | undefined;
-MultiRaft.open = (options) => leases?.open(options) ?? openMultiRaft(options);
-
-/** Applies to the nodes that start from now on. */
-export const stressLeases = (sim: Simulation): void => {
-  leases = sim.profile.stressesLeases ? new Leases(sim, sim.rng.fork()) : undefined;
-};
+/** Those of the run that is in progress, if it has this feature. */
+let latest: Leases | undefined;
+MultiRaft.open = (options) => (latest?.isFor(options) ? latest.open(options) : openMultiRaft(options));
 
 /** A firewall shows the other nodes a crash, while the node runs and serves its callers. */
-export const crashFeigned = async (sim: Simulation, rng: Rng): Promise<void> => {
+const crashFeigned = async (sim: Simulation, rng: Rng): Promise<void> => {
   const { nodeId } = rng.pick(sim.nodes);
   const forMs = rng.range(100, 1500);
   sim.log(`${nodeId} seems to have crashed for ${forMs} ms`);
@@ -136,10 +139,22 @@ export const crashFeigned = async (sim: Simulation, rng: Rng): Promise<void> => 
   sim.wires.hold(nodeId, last!.nodeId, forMs);
   for (const other of others) sim.wires.hold(other.nodeId, nodeId, forMs);
   await sim.pause(5);
-  leases!.suspect(nodeId, rng.chance(0.5));
+  latest!.suspect(nodeId, rng.chance(0.5));
   if (rng.chance(0.3) && last!.isUp) {
     last!.kill(false);
     await sim.restart(last!);
   }
   await sim.pause(forMs);
+};
+
+export const leases: Feature = {
+  kind: 'fault',
+  hosts: [3, 7],
+  groups: [1, 24],
+  excludes: because('It compares the terms of one cluster, and a restored one has its own', 'restored', 'replaced'),
+  faults: [{ crashFeigned }],
+  attach(sim, rng) {
+    latest = new Leases(sim, rng);
+  },
+  events: { common: ['false hint'], rare: ['read confirmation', 'deposed leader checked'] },
 };

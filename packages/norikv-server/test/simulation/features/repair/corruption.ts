@@ -1,9 +1,11 @@
 // Faults that corrupt tables, and then steer a read, an apply, a compaction or the scrub towards the damage.
+
 import type { Rng } from 'nori-testkit';
 import type { GroupId } from '../../../../src/domain/cluster/groups.js';
 import type { SimulatedNode } from '../../cluster/simulated-node.js';
 import { DAMAGE_KINDS, damageTable, listTables, type TableFile } from '../../cluster/table-files.js';
 import type { Simulation } from '../../runner/simulation.js';
+import { atLeast, type Feature } from '../feature.js';
 
 /** The most keys of a corrupted table that a burst of operations uses. */
 const BURST_KEYS_MAX = 8;
@@ -21,8 +23,6 @@ export const writeGenerations = async (sim: Simulation, rng: Rng): Promise<void>
       for (const key of keys.filter(() => rng.chance(share))) {
         await (share < 1 && rng.chance(0.3) ? caller.delete(key) : caller.put(key));
       }
-      // The oracles of backups know no expiry.
-      if (sim.profile.takesBackups) return;
       // Each replica drops these in a compaction of its own, long after they have expired.
       await caller.send({ kind: 'put', key: `{expiring ${rng.int(64)}}`, value: '', ttlMs: rng.range(1, 4000) });
     });
@@ -35,28 +35,28 @@ export const writeGenerations = async (sim: Simulation, rng: Rng): Promise<void>
  * Corrupts one table of a node, unless all of them hold a group's last good copy.
  * @param holds a group or the effect records, if the table must hold them
  */
-const corrupt = async (
+export const corrupt = async (
   sim: Simulation,
   rng: Rng,
   node: SimulatedNode,
   holds?: GroupId | 'effects',
 ): Promise<Target[]> => {
   const { copies } = sim.selfRepair!;
-  const { disk } = node;
+  const { disk, files } = node;
   // A slow read never ends if its process does.
-  const listing = listTables(disk);
+  const listing = listTables(files);
   const tables = await (node.isUp ? Promise.race([listing, node.ended.then((): TableFile[] => [])]) : listing);
   const spare = tables
     .filter(({ groups }) => holds === undefined || (holds === 'effects' ? groups.length === 0 : groups.includes(holds)))
     .filter(({ groups }) => copies.canSpare(node, groups));
-  if (spare.length === 0 || copies.wiped.has(node)) return [];
+  if (spare.length === 0 || copies.wiped.has(node) || !sim.selfRepair!.mayDamage) return [];
   const table = rng.pick(spare);
   if (node.disk !== disk || (await disk.stat(table.path)) === undefined) return [];
   const kind = rng.pick(DAMAGE_KINDS);
   const content = table.groups.length === 0 ? 'effect records' : `the groups ${table.groups.join(', ')}`;
   sim.log(`${kind} in ${table.path} of ${node.nodeId}, which holds ${content}`);
   node.harmedAtMs = Number.POSITIVE_INFINITY;
-  await damageTable(disk, table.path, kind, rng);
+  await damageTable(files, table.path, kind, rng);
   // Afterwards, because the deletion of a table ends its record.
   copies.add(node, table.path, table.groups);
   sim.count(kind);
@@ -143,4 +143,22 @@ const effectsCorrupted = async (sim: Simulation, rng: Rng): Promise<void> => {
   await exposeAll(sim, rng, targets);
 };
 
-export const CORRUPTION_FAULTS = { tableCorrupted, groupCorruptedTwice, allCorrupted, effectsCorrupted };
+/** Bits flip in any part of a table, or it is truncated or deleted. No fault destroys a group's last good copy. */
+export const corruption: Feature = {
+  kind: 'fault',
+  needs: ['smallTables', 'repairChecks'],
+  hosts: atLeast(3),
+  faults: [
+    { tableCorrupted, groupCorruptedTwice, allCorrupted },
+    { tableCorrupted, effectsCorrupted },
+  ],
+  events: {
+    common: ['replica repaired'],
+    rare: [
+      ...new Set(DAMAGE_KINDS),
+      ...['corrupted while down', 'corrupted over an older value', 'two replicas corrupt', 'three nodes corrupt'],
+      ...['read', 'apply', 'compaction', 'snapshot', 'scrub'].map((way) => `found by ${way}`),
+      ...['found at start', 'killed during repair', 'effect records corrupted'],
+    ],
+  },
+};

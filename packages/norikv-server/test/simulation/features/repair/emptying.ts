@@ -1,4 +1,5 @@
 // Replicas that need a snapshot which does not fit beside their keys (docs/rules.md, 25).
+
 import type { Rng } from 'nori-testkit';
 import { groupIdAt } from '../../../../src/domain/cluster/groups.js';
 import { decodeRepairStep } from '../../../../src/domain/peer-calls/repair-step.js';
@@ -6,8 +7,9 @@ import { PEER_METHOD } from '../../../../src/ports/peer-calls.js';
 import { placementProblem, raftStatus } from '../../cluster/replicas.js';
 import type { SimulatedNode } from '../../cluster/simulated-node.js';
 import { damageTable, listTables } from '../../cluster/table-files.js';
-import { FAULTS, type FaultName } from '../../faults/faults.js';
+import { GENERAL_FAULTS } from '../../faults/faults.js';
 import type { Simulation } from '../../runner/simulation.js';
+import type { Feature } from '../feature.js';
 
 const GROUP = groupIdAt(0);
 const KEYS = Array.from({ length: 96 }, (_, i) => `bulk ${i}`);
@@ -27,7 +29,7 @@ const IN_FLIGHT_BYTES = 8 * VALUE_BYTES;
 const POLL_MS = 20;
 /** Without further faults, a replica must heal within this time. A failed repair waits for up to 30 s. */
 const HEALING_MS = 120_000;
-const USUAL_FAULTS: readonly FaultName[] = [
+const USUAL_FAULTS: readonly string[] = [
   ...(['killed', 'powerLost', 'allRestarted', 'stopped', 'partitioned', 'peerLinkHeld', 'peersReset'] as const),
   ...(['slowLink', 'slowDisk', 'slowFlushes', 'jitter'] as const),
 ];
@@ -80,7 +82,7 @@ export class Emptying {
 
   async run(): Promise<void> {
     const [sim, rng] = [this.#sim, this.#rng];
-    const isLoaded = sim.profile.writesDuringRepair === true;
+    const isLoaded = sim.profile.choices.emptying === 'writesDuringRepair';
     for (const cause of rng.shuffle<Cause>(['behind', 'corrupt', ...(isLoaded ? ['full' as const] : [])])) {
       this.#cause = cause;
       const victims = rng.shuffle(sim.nodes).slice(0, sim.nodes.length >> 1);
@@ -93,7 +95,7 @@ export class Emptying {
       if (overwriting !== undefined) sim.background(overwriting);
       for (let faults = rng.int(3); faults > 0; faults--) {
         await sim.pause(rng.int(3000));
-        await FAULTS[rng.pick(USUAL_FAULTS)](sim, rng.fork());
+        await GENERAL_FAULTS[rng.pick(USUAL_FAULTS)](sim, rng.fork());
       }
       do {
         await Promise.all(this.#strikes.splice(0));
@@ -231,9 +233,9 @@ export class Emptying {
   #damage(node: SimulatedNode): Promise<void> {
     const sim = this.#sim;
     return sim.eventually(HEALING_MS, async () => {
-      const table = this.#rng.shuffle(await listTables(node.disk)).find(({ groups }) => groups.includes(GROUP));
+      const table = this.#rng.shuffle(await listTables(node.files)).find(({ groups }) => groups.includes(GROUP));
       if (table === undefined || !(await node.disk.stat(table.path))) return `${node.nodeId} has no table`;
-      await damageTable(node.disk, table.path, 'data flipped', this.#rng);
+      await damageTable(node.files, table.path, 'data flipped', this.#rng);
       sim.selfRepair!.copies.add(node, table.path, table.groups);
       return undefined;
     });
@@ -261,7 +263,7 @@ export class Emptying {
     const fault = rng.pick(['crash', 'source lost', 'one-way link', 'other fault'] as const);
     sim.log(`${fault} while ${node.nodeId} is emptied; its source is ${source.nodeId}`);
     sim.count(`${fault} while emptied`);
-    if (fault === 'other fault') return FAULTS[rng.pick(USUAL_FAULTS)](sim, rng);
+    if (fault === 'other fault') return GENERAL_FAULTS[rng.pick(USUAL_FAULTS)](sim, rng);
     if (fault === 'one-way link') {
       const [from, to] = rng.shuffle([node, source]);
       return sim.wires.hold(from!.nodeId, to!.nodeId, rng.range(1000, 8000));
@@ -325,3 +327,38 @@ export class Emptying {
     return `${nodeId} does not heal: ${JSON.stringify([service?.status().reasons, refusedSnapshots, repair?.damaged])}`;
   }
 }
+
+export const emptiedReplicas: Feature = {
+  kind: 'script',
+  weight: 0.3,
+  needs: ['oneGroup', 'repairChecks', 'appliedLog'],
+  hosts: [3, 5],
+  excludes: { smallTables: 'The room on its disks is measured in its own sizes of tables' },
+  configure(profile, rng) {
+    const KIB = 1024;
+    // The replication factor is odd.
+    profile.hosts |= 1;
+    const isLoaded = profile.hosts === 3 && rng.chance(0.4);
+    profile.choices.emptying = isLoaded ? 'writesDuringRepair' : 'idle';
+    Object.assign(profile.settings, {
+      ...{ replaceAfterMs: 600_000, ballastBytes: 32 * KIB, memtableBytes: 64 * KIB, logSegmentBytes: 16 * KIB },
+      snapshotBytesPerSecond: (isLoaded ? 192 : 512) * KIB,
+    });
+    // A compaction then needs only a small share of the data as free space.
+    profile.tables = { tableBytes: 32 * KIB, l0Trigger: 2, levelBytesBase: 64 * KIB, levelRatio: 3 };
+    Object.assign(profile, { keptBytesMax: 64 * KIB, historyBytes: [0, 0, 32 * KIB], restMs: 900, insertShare: 0 });
+  },
+  attach(sim, rng) {
+    const emptying = new Emptying(sim, rng);
+    sim.emptying = emptying;
+    return { fill: () => emptying.start(), script: () => emptying.run() };
+  },
+  events: {
+    common: ['emptied while behind', 'emptied while corrupt'],
+    rare: [
+      ...['crash', 'source lost', 'one-way link', 'other fault'].map((fault) => `${fault} while emptied`),
+      ...['started emptied', 'report requested twice', 'emptied while full', 'append refused for a snapshot'],
+      ...['full and corrupt', 'unapplied log deleted'],
+    ],
+  },
+};

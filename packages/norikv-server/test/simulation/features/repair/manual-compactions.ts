@@ -26,7 +26,7 @@ export const compactRepeatedly = async (sim: Simulation, rng: Rng): Promise<void
           const compacted = sim.nodes.find(({ nodeId }) => nodeId === event.nodeId);
           // Its disk may have been exchanged.
           if (compacted?.parts === undefined || compacted.parts !== processes.get(compacted)) continue;
-          const found = await tablesWith(compacted.disk, DATA_DIR, value);
+          const found = await tablesWith(compacted.files, DATA_DIR, value);
           if (found.length > 0) throw new Error(`${event.nodeId} is compacted, but ${found} has "${value}"`);
           sim.count('value erased');
         }

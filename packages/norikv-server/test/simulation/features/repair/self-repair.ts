@@ -1,11 +1,12 @@
-// The workloads and oracles that the profiles with corruption, wiped disks and zones share.
+// Consistency checks, manual compactions and stale reads, and the oracles of a cluster that repairs itself.
+
 import type { Rng } from 'nori-testkit';
 import type { GroupId } from '../../../../src/domain/cluster/groups.js';
-import { checkReplicasEqual, dataGroups, groupOf, keyIn, placementProblem } from '../../cluster/replicas.js';
+import { checkReplicasEqual, dataGroups, groupOf, placementProblem, writeToEach } from '../../cluster/replicas.js';
 import type { NodeObserver, SimulatedNode } from '../../cluster/simulated-node.js';
-import type { CoveredEvent } from '../../runner/coverage.js';
 import { keyViolation } from '../../runner/event-log.js';
 import type { Simulation } from '../../runner/simulation.js';
+import type { Feature } from '../feature.js';
 import { checkRepeatedly, divergeAndRepair } from './consistency-checks.js';
 import { writeGenerations } from './corruption.js';
 import { IntactCopies } from './intact-copies.js';
@@ -31,6 +32,8 @@ export class SelfRepair implements NodeObserver {
   readonly copies: IntactCopies;
   /** Processes that claim the ID of another member, and are expected to exit. */
   readonly intruders = new Set<SimulatedNode>();
+  /** False while a fault counts on every replica. */
+  mayDamage = true;
   readonly #sim: Simulation;
   readonly #rng: Rng;
   readonly #raft: RaftOracles;
@@ -44,12 +47,12 @@ export class SelfRepair implements NodeObserver {
 
   async start(): Promise<void> {
     const sim = this.#sim;
-    if (sim.profile.hasSmallTables) await writeGenerations(sim, this.#rng);
-    sim.background(checkRepeatedly(sim, this.#rng.fork()).catch((error: unknown) => sim.fail(error)));
+    if (sim.profile.has.smallTables) await writeGenerations(sim, this.#rng);
+    sim.background(checkRepeatedly(sim, this.#rng.fork()));
     sim.background(this.#poll(this.#rng.fork()));
     // A compaction would merge the levels that the corruption faults aim at, or fill a small disk.
-    if (sim.profile.hasSmallTables || sim.profile.emptiesReplicas) return;
-    sim.background(compactRepeatedly(sim, this.#rng.fork()).catch((error: unknown) => sim.fail(error)));
+    if (sim.profile.has.corruption || sim.profile.has.emptiedReplicas) return;
+    sim.background(compactRepeatedly(sim, this.#rng.fork()));
   }
 
   async #poll(rng: Rng): Promise<void> {
@@ -78,10 +81,23 @@ export class SelfRepair implements NodeObserver {
     sim.fail(keyViolation(key, text));
   }
 
-  /** Verifies all tables of a node once, unless its process ends first. */
-  async scrub(node: SimulatedNode): Promise<void> {
+  /** Waits until all damage has been found and repaired, and allows no further one while `work` runs. */
+  async whileIntact(work: () => Promise<unknown>): Promise<void> {
+    this.mayDamage = false;
+    if (this.copies.corrupt.length > 0) {
+      await this.#sim.eventually(REPAIR_MS, async () => {
+        const isComplete = !(await this.#scrubAll()).includes(false);
+        return this.#damage() ?? (isComplete ? undefined : 'A scrub does not complete');
+      });
+    }
+    await work();
+    this.mayDamage = true;
+  }
+
+  /** Verifies all tables of a node once. @returns false if its process has ended first */
+  async scrub(node: SimulatedNode): Promise<boolean> {
     const integrity = node.parts?.opened.store.storage.integrity;
-    if (integrity === undefined) return;
+    if (integrity === undefined) return false;
     const known = integrity.damage().length;
     let isFound = false;
     const { ended } = node;
@@ -94,6 +110,7 @@ export class SelfRepair implements NodeObserver {
     );
     await Promise.race([pass, ended]);
     if (isFound || integrity.damage().length > known) this.#sim.count('found by scrub');
+    return node.parts?.opened.store.storage.integrity === integrity;
   }
 
   onStarted(node: SimulatedNode): void {
@@ -110,7 +127,7 @@ export class SelfRepair implements NodeObserver {
     this.#sim.emptying?.onStarted(node);
   }
 
-  #countingCorruption<A extends unknown[], R>(event: CoveredEvent, read: (...args: A) => R): (...args: A) => R {
+  #countingCorruption<A extends unknown[], R>(event: string, read: (...args: A) => R): (...args: A) => R {
     const count = (error: unknown): void => void (isCorruption(error) && this.#sim.count(event));
     return (...args) => {
       try {
@@ -154,22 +171,20 @@ export class SelfRepair implements NodeObserver {
   /** @throws Error unless all damage is repaired, every planned replica votes, and the replicas are equal */
   async check(): Promise<void> {
     const sim = this.#sim;
-    const caller = sim.newCaller('forwarded');
-    for (const group of dataGroups(sim)) {
-      await caller.sendUntilDone({ kind: 'put', key: keyIn(sim, group, 'last'), value: 'written' });
-    }
+    await writeToEach(sim, dataGroups(sim), 'last');
     await this.#scrubAll();
     await sim.eventually(REPAIR_MS, () => placementProblem(sim) ?? this.#damage());
     await this.#scrubAll();
     const damage = this.#damage();
     if (damage !== undefined) throw new Error(`After all repairs, a scrub finds damage again: ${damage}`);
     await Promise.all(dataGroups(sim).map((group) => checkReplicasEqual(sim, group)));
-    if (this.#rng.chance(0.3)) await divergeAndRepair(sim, this.#rng);
+    // A majority needs three replicas.
+    if (this.#rng.chance(0.3) && sim.hosts.length >= 3) await divergeAndRepair(sim, this.#rng);
     this.#raft.checkAll();
   }
 
-  async #scrubAll(): Promise<void> {
-    await Promise.all(this.#sim.nodes.map((node) => this.scrub(node)));
+  #scrubAll(): Promise<boolean[]> {
+    return Promise.all(this.#sim.nodes.map((node) => this.scrub(node)));
   }
 
   #damage(): string | undefined {
@@ -181,3 +196,22 @@ export class SelfRepair implements NodeObserver {
     return undefined;
   }
 }
+
+export const repairChecks: Feature = {
+  kind: 'workload',
+  weight: 0.5,
+  groups: [1, 24],
+  attach(sim, rng) {
+    const repair = new SelfRepair(sim, rng);
+    sim.selfRepair = repair;
+    return {
+      async fill() {
+        sim.shared.observers.push(repair);
+        for (const node of sim.nodes) if (node.parts !== undefined) repair.onStarted(node);
+        await repair.start();
+      },
+      check: () => repair.check(),
+    };
+  },
+  events: { common: ['check passed'], rare: ['stale read checked', 'divergence repaired', 'value erased'] },
+};

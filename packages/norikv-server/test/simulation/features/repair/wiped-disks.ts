@@ -1,9 +1,11 @@
 // Faults in which an empty node starts under the ID of a lost, removed or live one.
+
 import { MemoryFileSystem } from 'nori-io/memory';
 import type { Rng } from 'nori-testkit';
 import { dataGroups, hasStarted, metaState, placementProblem, plannedNodes } from '../../cluster/replicas.js';
 import { SimulatedNode } from '../../cluster/simulated-node.js';
 import type { Simulation } from '../../runner/simulation.js';
+import { atLeast, type Fault, type Feature } from '../feature.js';
 
 /** A replacement must complete within this time, despite concurrent faults. */
 const REPLACEMENT_MS = 120_000;
@@ -18,7 +20,7 @@ const numberOf = (sim: Simulation, { nodeId }: SimulatedNode): number => metaSta
 const pickSpareNode = async (sim: Simulation, rng: Rng): Promise<SimulatedNode | undefined> => {
   const { copies } = sim.selfRepair!;
   for (let waitedMs = 0; waitedMs < SETTLING_MS; waitedMs += 250) {
-    const spare = sim.nodes.filter((node) =>
+    const spare = sim.loneNodes.filter((node) =>
       copies.canSpare(
         node,
         dataGroups(sim).filter((group) => plannedNodes(sim, group).includes(node)),
@@ -32,17 +34,21 @@ const pickSpareNode = async (sim: Simulation, rng: Rng): Promise<SimulatedNode |
 
 /** Runs `step` on a node whose disk no group needs, and waits until every planned replica votes again. */
 const withSpareNode =
-  (step: Step) =>
-  (sim: Simulation, rng: Rng): Promise<void> =>
-    sim.changeMembers(async () => {
-      const node = await pickSpareNode(sim, rng);
-      if (node === undefined) return;
-      const { wiped } = sim.selfRepair!.copies;
-      wiped.add(node);
-      await step(sim, rng, node);
-      await sim.eventually(REPLACEMENT_MS, () => placementProblem(sim));
-      wiped.delete(node);
-    });
+  (step: Step): Fault =>
+  async (sim, rng) => {
+    const node = await pickSpareNode(sim, rng);
+    if (node === undefined) return;
+    const { wiped } = sim.selfRepair!.copies;
+    wiped.add(node);
+    await step(sim, rng, node);
+    await sim.eventually(REPLACEMENT_MS, () => placementProblem(sim));
+    wiped.delete(node);
+  };
+
+const concurrent =
+  (step: Step): Fault =>
+  (sim, rng) =>
+    sim.exclusively(() => withSpareNode(step)(sim, rng));
 
 /** Starts a node on an empty disk, without waiting for it. @returns its former disk */
 const wipe = async (sim: Simulation, rng: Rng, node: SimulatedNode): Promise<MemoryFileSystem> => {
@@ -131,7 +137,11 @@ const runIntruder = async (sim: Simulation, intruder: SimulatedNode, forMs: numb
 
 const onOtherHost = (sim: Simulation, rng: Rng, node: SimulatedNode, disk?: MemoryFileSystem): SimulatedNode => {
   const { nodeId, isFounder } = node;
-  return Object.assign(new SimulatedNode(nodeId, sim.shared, rng.fork(), disk), { host: `${nodeId}b`, isFounder });
+  return Object.assign(new SimulatedNode(nodeId, sim.shared, rng.fork(), disk), {
+    host: `${nodeId}b`,
+    isFounder,
+    zone: node.zone,
+  });
 };
 
 const checkNotDisplaced = (sim: Simulation, node: SimulatedNode, number: number): void => {
@@ -158,7 +168,7 @@ const oldDiskReturns: Step = async (sim, rng, node) => {
 /** A cluster shrinks and grows again, as a StatefulSet does. */
 const removedIdReused: Step = async (sim, rng, node) => {
   const formerNumber = numberOf(sim, node);
-  if (sim.nodes.length === 3) await sim.join();
+  if (sim.hosts.length <= metaState(sim)!.settings!.replicationFactor) await sim.join();
   await sim.decommission(node);
   sim.nodes = [...sim.nodes, node];
   await wipe(sim, rng, node);
@@ -223,15 +233,29 @@ const wipedWithoutKey: Step = async (sim, rng, node) => {
 };
 
 const joinedWithoutKey = (sim: Simulation, rng: Rng): Promise<void> =>
-  sim.changeMembers(() => expectRefusedWithoutKey(sim, rng, new SimulatedNode('keyless', sim.shared, rng.fork())));
+  expectRefusedWithoutKey(sim, rng, new SimulatedNode('keyless', sim.shared, rng.fork()));
 
-export const WIPE_FAULTS = {
-  wipedWithoutKey: withSpareNode(wipedWithoutKey),
-  joinedWithoutKey,
-  wiped: withSpareNode(wiped),
-  wipedTwice: withSpareNode(wipedTwice),
-  wipedWhileOtherIsAway: withSpareNode(wipedWhileOtherIsAway),
-  oldDiskReturns: withSpareNode(oldDiskReturns),
-  removedIdReused: withSpareNode(removedIdReused),
-  emptyTwin: withSpareNode(emptyTwin),
+export const KEYLESS_FAULTS = { wipedWithoutKey: withSpareNode(wipedWithoutKey), joinedWithoutKey };
+
+export const wipedDisks: Feature = {
+  kind: 'fault',
+  needs: ['repairChecks'],
+  hosts: atLeast(3),
+  faults: [
+    {
+      wiped: concurrent(wiped),
+      wipedTwice: concurrent(wipedTwice),
+      wipedWhileOtherIsAway: concurrent(wipedWhileOtherIsAway),
+      oldDiskReturns: concurrent(oldDiskReturns),
+      removedIdReused: concurrent(removedIdReused),
+    },
+  ],
+  // Another fault could make the node look lost, and its twin would then rightly take its place.
+  isolatedFaults: { emptyTwin: withSpareNode(emptyTwin) },
+  events: {
+    rare: [
+      ...['node replaced', 'wiped twice', 'killed while joining', 'other node away', 'group never started'],
+      ...['old disk refused', 'removed ID reused', 'empty twin ignored', 'wiped while corrupt'],
+    ],
+  },
 };

@@ -1,16 +1,18 @@
 // Scenarios in which one node takes entries more slowly than the majority commits them, and their oracles.
 // All sizes here, and the size limits of the nodes, are 1/128 of real ones: a link of 16 KiB/s stands for 2 MiB/s.
+
 import type { Rng } from 'nori-testkit';
 import type { Version } from '../../clients/requesters.js';
 import { ReceivedEntries } from '../../cluster/received-entries.js';
 import type { SimulatedNode } from '../../cluster/simulated-node.js';
 import type { Simulation } from '../../runner/simulation.js';
+import type { Feature } from '../feature.js';
 import { LARGE_COPY_SCENARIOS } from './large-copies.js';
 
-export const SIZE_DIVISOR = 128;
+const SIZE_DIVISOR = 128;
 const KIB = 1024;
 /** The log may take a quarter of it for followers that are behind. */
-export const DISK_BYTES = 4096 * KIB;
+const DISK_BYTES = 4096 * KIB;
 /** That quarter, plus what the tables do not hold yet and what is written between two compactions. */
 const LOG_BYTES_MAX = 0.45 * DISK_BYTES;
 const KEYS = 48;
@@ -174,9 +176,7 @@ class Stage {
   }
 }
 
-export const SCENARIOS = {
-  ...LARGE_COPY_SCENARIOS,
-
+const SLOW_FOLLOWER_SCENARIOS = {
   /** The load is far above what the link carries, even at the floor of write pacing. The link stays slow afterwards. */
   overloaded: async (stage: Stage, rng: Rng): Promise<void> => {
     const linkRate = rng.range(6, 10) * KIB;
@@ -216,7 +216,7 @@ export const SCENARIOS = {
     const { sim, slow } = stage;
     sim.log(`${slow.nodeId} is killed`);
     slow.kill(false);
-    await stage.run(sim.profile.replaceAfterMs!);
+    await stage.run(sim.profile.settings.replaceAfterMs);
     await stage.load.fill();
     // Leaders cut their logs only behind their tables, and the load is too light to fill a memtable often.
     let isFlushing = true;
@@ -240,11 +240,44 @@ export const SCENARIOS = {
   },
 };
 
-export type Scenario = keyof typeof SCENARIOS;
+/** The seed picks one of the scenarios. */
+const scripted = (scenarios, configure: Feature['configure']): Feature => ({
+  kind: 'script',
+  weight: 0.2,
+  hosts: [3, 3],
+  excludes: { smallTables: 'Its limits on bytes assume the default sizes of tables' },
+  configure(profile, rng) {
+    profile.choices.scenario = rng.pick(Object.keys(scenarios));
+    Object.assign(profile.settings, { replaceAfterMs: 30_000, memtableBytes: 64 * KIB, logSegmentBytes: 16 * KIB });
+    Object.assign(profile, { sizeDivisor: SIZE_DIVISOR, diskBytes: DISK_BYTES, historyBytes: [0], checksHealth: true });
+    Object.assign(profile, { writers: [profile.writers[0]], restMs: 500, paddingMax: 1, insertShare: 0 });
+    configure(profile, rng);
+  },
+  attach: (sim, rng) => ({
+    async script() {
+      const stage = new Stage(sim, rng);
+      await stage.load.fill();
+      await sim.converge(stage.load.keys);
+      await scenarios[sim.profile.choices.scenario](stage, rng);
+    },
+  }),
+});
 
-export const runScenario = async (scenario: Scenario, sim: Simulation, rng: Rng): Promise<void> => {
-  const stage = new Stage(sim, rng);
-  await stage.load.fill();
-  await sim.converge(stage.load.keys);
-  await SCENARIOS[scenario](stage, rng);
+export const slowFollowers: Feature = {
+  ...scripted(SLOW_FOLLOWER_SCENARIOS, ({ choices, settings }) => {
+    if (choices.scenario === 'rebuilt') settings.replaceAfterMs = 2000;
+  }),
+  groups: [8, 8],
+};
+
+export const largeCopies: Feature = {
+  ...scripted(LARGE_COPY_SCENARIOS, (profile, rng) => {
+    const { choices, groups, settings } = profile;
+    profile.keptBytesMax = 96 * KIB;
+    profile.groups = groups > 1 ? 6 : 1;
+    settings.leaderPlacement = groups > 1 ? rng.pick(['spread', 'gather']) : 'gather';
+    settings.pacingFloorPercent = choices.scenario === 'hopeless' ? 75 : 25;
+    settings.snapshotBytesPerSecond = 20 * KIB;
+  }),
+  groups: [1, 6],
 };

@@ -5,7 +5,7 @@ import { NoriError } from '../../../../../norikv-client/src/index.js';
 import type { Caller } from '../../clients/caller.js';
 import { isExpectedError } from '../../clients/requesters.js';
 import type { Simulation } from '../../runner/simulation.js';
-import { describeScan, SCAN_OUTPUTS, scanAll } from './scans.js';
+import { describeScan, SCAN_OUTPUTS, scanAll } from './paging.js';
 
 const KEYS_MAX = 24;
 

@@ -1,19 +1,19 @@
 // A caller deletes a prefix of its own, while it also commits one transaction after another in that prefix. The delete
 // must end as if it had taken place at one instant of its call: between two of those transactions.
+
 import type { Rng } from 'nori-testkit';
 import type { Caller } from '../../clients/caller.js';
 import type { Simulation } from '../../runner/simulation.js';
+import type { Feature } from '../feature.js';
 import { expectSame, resetSoon, tolerate } from './prefixes.js';
 
-/** The keys of one transaction of a delete, in the profiles of this workload. */
-export const RANGE_DELETE_KEYS = 4;
-
 /** One round, on a new prefix. It ends early if a call fails, because the contents are then unknown. */
-export const deleteBesideWrites = async (sim: Simulation, owner: Caller, rng: Rng, round: number): Promise<void> => {
+const deleteBesideWrites = async (sim: Simulation, owner: Caller, rng: Rng, round: number): Promise<void> => {
   const client = owner.client!;
+  const { rangeDeleteKeys } = sim.profile.limits;
   const name = `erased ${owner.name}.${round}`;
   const prefix = rng.chance(0.2) ? `{${name}}` : `${name} `;
-  const old = Array.from({ length: rng.pick([RANGE_DELETE_KEYS, rng.range(5, 60)]) }, (_, i) => `${prefix}m${i}`);
+  const old = Array.from({ length: rng.pick([rangeDeleteKeys, rng.range(5, 60)]) }, (_, i) => `${prefix}m${i}`);
   /** Each transaction overwrites an old key, and adds a key before and one after the old ones. */
   const keysOf = (at: number): string[] => [`${prefix}a${at}`, old[at]!, `${prefix}z${at}`];
   const hasWrites = rng.chance(0.6);
@@ -27,7 +27,7 @@ export const deleteBesideWrites = async (sim: Simulation, owner: Caller, rng: Rn
     }
   };
   const countUntilDeleted = async (): Promise<void> => {
-    while (!isDeleted && old.length <= RANGE_DELETE_KEYS) {
+    while (!isDeleted && old.length <= rangeDeleteKeys) {
       const count = await client.count({ prefix });
       if (count !== 0) expectSame(`A count during the delete of "${prefix}"`, count, old.length);
       sim.count('small range seen whole');
@@ -64,5 +64,15 @@ export const deleteBesideWrites = async (sim: Simulation, owner: Caller, rng: Rn
   } catch (error) {
     tolerate(error);
   }
-  await sim.pause(rng.range(20, 200));
+  await sim.pause(rng.range(20, 2 * sim.profile.restMs));
+};
+
+export const rangeDeletes: Feature = {
+  kind: 'workload',
+  groups: [1, 24],
+  configure(profile, rng) {
+    profile.limits.rangeDeleteKeys = rng.pick([4, 4, 10]);
+  },
+  workloads: { erase: { callers: ['sdk', 'sdk'], step: deleteBesideWrites } },
+  events: { common: ['range deleted', 'range deleted beside writes'], rare: ['small range seen whole'] },
 };

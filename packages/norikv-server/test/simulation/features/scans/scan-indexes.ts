@@ -1,4 +1,5 @@
 // Faults of scan indexes, and their oracle: a bad scan index is rebuilt, and never counts as damage.
+
 import { KeyFile } from 'nori-sstable';
 import type { Rng } from 'nori-testkit';
 import {
@@ -10,14 +11,15 @@ import {
 import type { NodeObserver, SimulatedNode } from '../../cluster/simulated-node.js';
 import { listTables, TABLES_DIR } from '../../cluster/table-files.js';
 import type { Simulation } from '../../runner/simulation.js';
-import { scanAll } from './scans.js';
+import { because, type Feature } from '../feature.js';
+import { scanAll } from './paging.js';
 
 const POWER_LOSSES_MAX = 5;
 /** Scans must have brought back all scan indexes within this time after healing. */
 const REBUILD_MS = 60_000;
 
 /** Damages most scan indexes of a node. Other nodes have similar tables, so their scan indexes serve as stale ones. */
-export const keyFilesDamaged = async (sim: Simulation, rng: Rng): Promise<void> => {
+const keyFilesDamaged = async (sim: Simulation, rng: Rng): Promise<void> => {
   const node = rng.pick(sim.nodes);
   await Promise.race([node.flushTables(), sim.pause(500)]);
   const isStopped = node.isUp && rng.chance(0.3);
@@ -25,13 +27,14 @@ export const keyFilesDamaged = async (sim: Simulation, rng: Rng): Promise<void> 
     sim.log(`${node.nodeId} is killed`);
     node.kill(false);
   }
-  const files = await Promise.all(sim.nodes.map(({ disk }) => readScanIndexes(disk, TABLES_DIR)));
+  const { nodes } = sim;
+  const files = await Promise.all(nodes.map((each) => readScanIndexes(each.files, TABLES_DIR)));
   const others = files.flatMap((byPath) => [...byPath.values()]);
   let turn = rng.int(SCAN_INDEX_FAULTS.length);
-  for (const path of files[sim.nodes.indexOf(node)]!.keys()) {
+  for (const path of files[nodes.indexOf(node)]?.keys() ?? []) {
     if (rng.chance(0.2)) continue;
     const fault = SCAN_INDEX_FAULTS[turn++ % SCAN_INDEX_FAULTS.length]!;
-    if (!(await damageScanIndex(node.disk, path, fault, others, rng))) continue;
+    if (!(await damageScanIndex(node.files, path, fault, others, rng))) continue;
     sim.log(`${path} of ${node.nodeId} is ${fault}`);
     sim.count(`scan index ${fault}`);
     if (!node.isUp) sim.count('scan index damaged while down');
@@ -40,15 +43,15 @@ export const keyFilesDamaged = async (sim: Simulation, rng: Rng): Promise<void> 
 };
 
 /** Scan indexes are never synced, so a power loss tears those that the process has written. */
-export const keyFilesTorn = async (sim: Simulation, rng: Rng): Promise<void> => {
+const keyFilesTorn = async (sim: Simulation, rng: Rng): Promise<void> => {
   // A power loss may also keep all of a file, or none of it.
   for (let losses = 0, torn = 0; torn === 0 && losses < POWER_LOSSES_MAX; losses++) {
     const node = rng.pick(sim.nodes);
     await Promise.race([node.flushTables(), sim.pause(rng.range(1, 50))]);
-    const { disk } = node;
+    const { files } = node;
     sim.log(`${node.nodeId} loses power during or after a flush`);
     node.kill(true);
-    torn = await countTorn(disk, node.disk, TABLES_DIR);
+    torn = await countTorn(files, node.files, TABLES_DIR);
     sim.count('scan index torn', torn);
     await sim.restart(node);
   }
@@ -64,7 +67,7 @@ KeyFile.prototype.block = function (this: KeyFile, ...args: Parameters<typeof bl
 };
 
 /** Watches a cluster whose tables are all intact, whatever happens to their scan indexes. */
-export class ScanIndexOracle implements NodeObserver {
+class ScanIndexOracle implements NodeObserver {
   readonly #sim: Simulation;
 
   constructor(sim: Simulation) {
@@ -87,10 +90,6 @@ export class ScanIndexOracle implements NodeObserver {
     this.#sim.count('scan index built', node.metric('lsm_key_file_builds_total', 'ok'));
   }
 
-  onExit({ nodeId }: SimulatedNode, error: Error): void {
-    this.#sim.fail(new Error(`${nodeId} exited: ${error.message}`, { cause: error }));
-  }
-
   /** @throws Error unless a scrub finds no damage, and scans alone make every node rebuild its scan indexes */
   async check(): Promise<void> {
     const sim = this.#sim;
@@ -111,11 +110,32 @@ export class ScanIndexOracle implements NodeObserver {
       caller.prefer('', node.nodeId);
       await scanAll(sim, caller, { prefix: '', consistency: 'stale_ok', output: 'count', reverse: false, limit: 0 });
       await sim.pause(200);
-      const files = await readScanIndexes(node.disk, TABLES_DIR);
-      const tables = await listTables(node.disk);
+      const files = await readScanIndexes(node.files, TABLES_DIR);
+      const tables = await listTables(node.files);
       const missing = tables.find(({ path, groups }) => groups.length > 0 && !files.has(path.replace(/sst$/, 'keys')));
       if (missing === undefined) return;
       if (sim.clock.monotonic() > untilMs) throw new Error(`${missing.path} of ${node.nodeId} gets no scan index`);
     }
   }
 }
+
+export const scanIndexes: Feature = {
+  kind: 'fault',
+  weight: 0.5,
+  needs: ['smallTables', 'scans'],
+  groups: [1, 24],
+  excludes: because('It damages tables, and no table may count as damaged', 'corruption'),
+  configure(profile) {
+    profile.tables.keyFiles = 'always';
+  },
+  faults: [{ keyFilesDamaged }, { keyFilesTorn }],
+  attach(sim) {
+    const oracle = new ScanIndexOracle(sim);
+    sim.shared.observers.push(oracle);
+    return { check: () => oracle.check() };
+  },
+  events: {
+    common: ['key block used', 'scan index discarded', 'scan index built'],
+    rare: [...SCAN_INDEX_FAULTS, 'torn', 'damaged while down'].map((fault) => `scan index ${fault}`),
+  },
+};

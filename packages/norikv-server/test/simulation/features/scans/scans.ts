@@ -1,86 +1,32 @@
 // Scan workloads and their oracles: paged scans are complete and ordered, and a page shows an atomic batch whole.
+
 import type { Rng } from 'nori-testkit';
 import type { ReadConsistency } from '../../../../src/ports/kv.js';
 import type { Caller } from '../../clients/caller.js';
 import type { ScanOutput } from '../../clients/requesters.js';
+import { someFaults } from '../../faults/faults.js';
 import type { Simulation } from '../../runner/simulation.js';
+import type { Feature } from '../feature.js';
+import { describeScan, type Paging, SCAN_OUTPUTS, scanAll } from './paging.js';
+import { fillAndDeletePrefix } from './prefixes.js';
 
 const CONSISTENCIES: readonly ReadConsistency[] = ['stale_ok', 'lease', 'linearizable'];
-export const SCAN_OUTPUTS: readonly ScanOutput[] = ['entries', 'keys', 'count'];
 const FIXED_PREFIX = 'fixed ';
 const FIXED_KEYS = 36;
 const LARGE_BYTES = 200 * 1024;
-/** More pages than this mean that the scan makes no progress. */
-const PAGES_MAX = 1000;
-
-interface Paging {
-  readonly prefix: string;
-  readonly consistency: ReadConsistency;
-  readonly reverse: boolean;
-  readonly output: ScanOutput;
-  /** 0: the node's choice. */
-  readonly limit: number;
-}
-
-/** A key and the virtual time at which its page was requested. */
-interface Seen {
-  readonly key: string;
-  readonly value: string;
-  readonly callAt: number;
-  readonly returnAt: number;
-}
-
-/** A count has no entries. */
-interface Scanned {
-  readonly seen: readonly Seen[];
-  readonly count: number;
-}
 
 const drawOutput = (rng: Rng): ScanOutput => (rng.chance(0.4) ? 'entries' : rng.pick(SCAN_OUTPUTS));
-
-export const describeScan = ({ prefix, consistency, reverse, output, limit }: Paging): string =>
-  `The ${reverse ? 'reverse' : 'forward'} ${consistency} scan for the ${output} of "${prefix}" with limit ${limit}`;
-
-/** Follows the tokens to the end, each page through any node. Undefined: a page could not be read. */
-export const scanAll = async (sim: Simulation, caller: Caller, paging: Paging): Promise<Scanned | undefined> => {
-  const seen: Seen[] = [];
-  let count = 0;
-  let token: Uint8Array = new Uint8Array(0);
-  for (let pages = 0; pages < PAGES_MAX; pages++) {
-    const callAt = caller.nowMs();
-    const page = await caller.send({ kind: 'scan', key: paging.prefix, ...paging, token });
-    if (page.kind !== 'page') return undefined;
-    const size = paging.output === 'count' ? page.count : page.entries.length;
-    if (size === undefined) throw new Error(`${describeScan(paging)} returned no count`);
-    if (paging.limit > 0 && size > paging.limit) throw new Error(`${describeScan(paging)} exceeded its limit`);
-    count += size;
-    for (const { key, value } of page.entries) {
-      if (paging.output === 'count' || (paging.output === 'keys' && value !== '')) {
-        throw new Error(`${describeScan(paging)} returned the entry of ${key}`);
-      }
-      const last = seen.at(-1)?.key;
-      if (last !== undefined && (paging.reverse ? key >= last : key <= last)) {
-        throw new Error(`${describeScan(paging)} returned ${key} after ${last}`);
-      }
-      seen.push({ key, value, callAt, returnAt: caller.nowMs() });
-    }
-    token = page.nextToken;
-    if (token.length === 0) return { seen, count };
-    if (sim.isOver) return undefined;
-  }
-  throw new Error(`${describeScan(paging)} did not end after ${PAGES_MAX} pages`);
-};
 
 /**
  * Writes keys that never change again, with deleted and expiring keys between them. They are in the tables of all
  * replicas afterwards, so even a stale scan must return every one.
  */
-export const writeFixedKeys = async (sim: Simulation, rng: Rng): Promise<ReadonlyMap<string, string>> => {
+const writeFixedKeys = async (sim: Simulation, rng: Rng): Promise<ReadonlyMap<string, string>> => {
   const fixed = new Map<string, string>();
   const writes = Array.from({ length: FIXED_KEYS }, async (_, i) => {
     const caller = sim.newCaller('forwarded');
     const key = `${FIXED_PREFIX}${String(i).padStart(2, '0')}`;
-    const isLarge = sim.profile.hasLargeValues === true && rng.chance(0.3);
+    const isLarge = sim.profile.has.largeValues && rng.chance(0.3);
     const value = `${i}${'.'.repeat(rng.int(isLarge ? LARGE_BYTES : rng.pick([10, 10, 4000])))}`;
     fixed.set(key, value);
     await caller.sendUntilDone({ kind: 'put', key, value });
@@ -95,7 +41,7 @@ export const writeFixedKeys = async (sim: Simulation, rng: Rng): Promise<Readonl
 };
 
 /** @throws Error unless the scan returns exactly the fixed keys */
-export const scanFixedKeys = async (
+const scanFixedKeys = async (
   sim: Simulation,
   caller: Caller,
   rng: Rng,
@@ -128,7 +74,7 @@ export const scanFixedKeys = async (
 };
 
 /** Scans keys that are being written, and adds each one, present or absent, to the history as a read. */
-export const scanLiveKeys = async (sim: Simulation, caller: Caller, rng: Rng): Promise<void> => {
+const scanLiveKeys = async (sim: Simulation, caller: Caller, rng: Rng): Promise<void> => {
   const output = drawOutput(rng);
   const paging = {
     // A count says which keys exist only if its prefix has a single one.
@@ -160,7 +106,7 @@ export const scanLiveKeys = async (sim: Simulation, caller: Caller, rng: Rng): P
  * Replaces a lease and its two companions in one batch, at about the time when the previous lease expires, and scans
  * their hash tag concurrently. @throws Error when a page mixes two batches
  */
-export const scanDuringBatch = async (sim: Simulation, caller: Caller, rng: Rng, round: number): Promise<void> => {
+const scanDuringBatch = async (sim: Simulation, caller: Caller, rng: Rng, round: number): Promise<void> => {
   const prefix = `{batch ${caller.name}}`;
   const ttlMs = rng.range(20, 300);
   const value = `round ${round}`;
@@ -181,4 +127,30 @@ export const scanDuringBatch = async (sim: Simulation, caller: Caller, rng: Rng,
   };
   await Promise.all([caller.send({ kind: 'batch', key: prefix, puts }), scan(), scan()]);
   await sim.pause(ttlMs + rng.range(-10, 200));
+};
+
+/** The keys that scans must return, with their values. */
+const fixedKeys = new WeakMap<Simulation, ReadonlyMap<string, string>>();
+
+export const scans: Feature = {
+  kind: 'workload',
+  weight: 1.5,
+  workloads: {
+    scan: {
+      callers: ['forwarded', 'forwarded', 'forwarded'],
+      async step(sim, caller, rng) {
+        if (rng.chance(0.6)) await scanFixedKeys(sim, caller, rng, fixedKeys.get(sim)!);
+        else await scanLiveKeys(sim, caller, rng);
+        await sim.pause(rng.next() * 3 * sim.profile.restMs);
+      },
+    },
+    prefix: { callers: ['sdk'], writes: true, step: fillAndDeletePrefix },
+    batch: { callers: ['forwarded'], step: scanDuringBatch },
+  },
+  faults: [someFaults('jitter', 'paused', 'slowLink', 'slowDisk')],
+  attach: (sim, rng) => ({ fill: async () => fixedKeys.set(sim, await writeFixedKeys(sim, rng)) }),
+  events: {
+    common: ['exact entries checked', 'exact keys checked', 'exact count checked', 'prefix deleted'],
+    rare: ['entries in the history', 'keys in the history', 'count in the history'],
+  },
 };

@@ -1,4 +1,5 @@
-// The operator and the oracles of the profiles that begin with one Raft group, and split it during the faults.
+// The operator and the oracles of a cluster that begins with one Raft group, and splits it during the faults.
+
 import type { MemoryOperation } from 'nori-io/memory';
 import type { Rng } from 'nori-testkit';
 import { ONLY_GROUP, type SplitCommand } from '../../../../src/domain/cluster/split-state.js';
@@ -6,7 +7,8 @@ import { NodeError } from '../../../../src/domain/node-error.js';
 import { checkReplicasEqual, dataGroups, metaState, placementProblem } from '../../cluster/replicas.js';
 import { DATA_DIR, type SimulatedNode } from '../../cluster/simulated-node.js';
 import type { Simulation } from '../../runner/simulation.js';
-import { type SplitStep, StepFaults, stepOf, stepOfOperation } from './split-steps.js';
+import type { Feature } from '../feature.js';
+import { SPLIT_STEPS, type SplitStep, StepFaults, stepOf, stepOfOperation } from './split-steps.js';
 
 /** The share of runs in which the first split is cancelled. */
 const CANCEL_SHARE = 0.25;
@@ -38,10 +40,10 @@ export class Splits {
   isCommitted = false;
 
   constructor(sim: Simulation, rng: Rng) {
-    const { into, stepShare } = sim.profile.splits!;
+    const { groupCount, stepShare } = sim.profile.choices.splits;
     this.#sim = sim;
     this.#rng = rng;
-    this.#groupCount = rng.pick(into);
+    this.#groupCount = groupCount;
     this.#faults = new StepFaults(sim, rng.fork(), stepShare);
   }
 
@@ -57,8 +59,7 @@ export class Splits {
       for (const key of keys) await caller.put(key);
     };
     await Promise.all(sim.families.map(fill));
-    if (sim.profile.splits!.automaticMs === undefined)
-      sim.background(this.#operate().catch((error) => sim.fail(error)));
+    if (sim.profile.choices.splits.automaticMs === undefined) sim.background(this.#operate());
     sim.background(this.#watchCopies());
   }
 
@@ -207,8 +208,29 @@ export class Splits {
   }
 }
 
-/** The cluster grows, so that the copies' nodes change or some members have none. */
-export const nodeJoined = (sim: Simulation): Promise<void> =>
-  sim.changeMembers(async () => {
-    if (sim.nodes.length < 5) await sim.join();
-  });
+export const splits: Feature = {
+  kind: 'fault',
+  weight: 2,
+  needs: ['oneGroup'],
+  configure(profile, rng) {
+    const stepShare = rng.pick([0.15, 0.25, 0.5, 1]);
+    // From five hosts on, a cluster with the default splits itself.
+    const isAutomatic = profile.hosts >= 5 && rng.chance(0.3);
+    const how = isAutomatic ? { groupCount: 24, automaticMs: 2000 } : { groupCount: rng.pick([2, 3, 5]) };
+    profile.choices.splits = { ...how, stepShare };
+    if (isAutomatic) profile.settings.hasDefaultGroups = true;
+  },
+  attach(sim, rng) {
+    const split = new Splits(sim, rng);
+    sim.splits = split;
+    return { begin: () => split.start(), check: () => split.check() };
+  },
+  events: {
+    common: ['split committed'],
+    rare: [
+      ...['split cancelled', 'split committed during the faults', 'started sealed', 'node down at the commit'],
+      ...['attempt ended by a move', 'watch ended by the split', 'watch continued across the split', 'split given up'],
+      ...SPLIT_STEPS.map((step) => `fault at ${step}`),
+    ],
+  },
+};

@@ -1,17 +1,19 @@
-// The faults and the oracles of the profiles that change the replication factor and the leader zones.
+// The replication factor and the leader zones change.
+
 import type { Rng } from 'nori-testkit';
 import { type GroupId, META_GROUP } from '../../../../src/domain/cluster/groups.js';
 import {
   dataGroups,
   hostOf,
-  keyIn,
   metaState,
   placementProblem,
   plannedNodes,
   raftStatus,
+  writeToEach,
 } from '../../cluster/replicas.js';
 import type { SimulatedNode } from '../../cluster/simulated-node.js';
 import type { Simulation } from '../../runner/simulation.js';
+import type { Feature } from '../feature.js';
 
 const ZONES = ['a', 'b', 'c'];
 /** A leader waits this long for its voters, so it cannot know of a later crash. */
@@ -51,7 +53,7 @@ const someZones = (rng: Rng): string[] => rng.shuffle(ZONES).slice(0, rng.int(ZO
  * This function corrects the clocks of `zone`. The others stay wrong if they are a minority.
  */
 const correctClocks = (sim: Simulation, zone: string): void => {
-  const wrong = sim.nodes.filter((node) => node.hasWrongClock);
+  const wrong = sim.nodes.filter((node) => node.hasJumped);
   const isMinority = 2 * wrong.length < sim.nodes.length;
   for (const node of isMinority ? wrong.filter((node) => node.zone === zone) : wrong) {
     sim.log(`the wall clock of ${node.nodeId} is corrected`);
@@ -59,7 +61,7 @@ const correctClocks = (sim: Simulation, zone: string): void => {
   }
 };
 
-export const TOPOLOGY_FAULTS = {
+const FAULTS = {
   /** Some changes turn back before they have finished, and some meet their opposite. */
   async factorChanged(sim: Simulation, rng: Rng): Promise<void> {
     for (let left = rng.range(1, 3); left > 0; left--) {
@@ -76,11 +78,11 @@ export const TOPOLOGY_FAULTS = {
     const hosts = rng.shuffle([...new Set(sim.nodes.map(({ nodeId }) => hostOf(nodeId)))]).slice(0, rng.range(1, 2));
     const victims = sim.nodes.filter((node) => hosts.includes(hostOf(node.nodeId)) && node.isUp);
     sim.log(`${hosts.join(' and ')} lose power`);
-    for (const node of victims) node.kill(true);
-    await sim.pause(rng.chance(0.3) ? 0 : rng.range(NOTICED_MS, 7000));
-    if (await request(sim, rng, { replicationFactor: 3 })) sim.count('lowered with nodes down');
-    await sim.pause(rng.range(1000, 6000));
-    await Promise.all(victims.map((node) => sim.restart(node)));
+    await sim.whileDown(victims, async () => {
+      await sim.pause(rng.chance(0.3) ? 0 : rng.range(NOTICED_MS, 7000));
+      if (await request(sim, rng, { replicationFactor: 3 })) sim.count('lowered with nodes down');
+      await sim.pause(rng.range(1000, 6000));
+    });
   },
 
   async leaderZonesChanged(sim: Simulation, rng: Rng): Promise<void> {
@@ -94,7 +96,7 @@ let checked: TopologyChanges | undefined;
 const wrapped = new WeakSet<object>();
 
 /** Checks rule 27 for every configuration change that the leader of a data group proposes. */
-export class TopologyChanges {
+class TopologyChanges {
   readonly #sim: Simulation;
   readonly #rng: Rng;
   readonly #downSinceMs = new Map<SimulatedNode, number>();
@@ -159,10 +161,8 @@ export class TopologyChanges {
     const leaderZones = rng.shuffle(ZONES);
     correctClocks(sim, leaderZones[0]!);
     const groups = dataGroups(sim);
-    const put = (group: GroupId) =>
-      sim.newCaller('forwarded').sendUntilDone({ kind: 'put', key: keyIn(sim, group, 'topology'), value: 'x' });
     // A group starts with its first write.
-    await Promise.all(groups.map(put));
+    await writeToEach(sim, groups, 'topology');
     await insist(sim, rng, { leaderZones });
     await insist(sim, rng, { replicationFactor: rng.pick([3, 5]) });
     const zoneProblem = (group: GroupId): string | undefined => {
@@ -187,3 +187,30 @@ export class TopologyChanges {
     }
   }
 }
+
+export const replicationFactor: Feature = {
+  kind: 'fault',
+  weight: 0.4,
+  hosts: [5, 7],
+  groups: [1, 8],
+  configure(profile) {
+    profile.stretch = 2;
+  },
+  faults: [
+    {
+      factorChanged: FAULTS.factorChanged,
+      twoDownAndLowered: (sim, rng) => sim.exclusively(() => FAULTS.twoDownAndLowered(sim, rng)),
+    },
+    { leaderZonesChanged: FAULTS.leaderZonesChanged },
+  ],
+  attach(sim, rng) {
+    const changes = new TopologyChanges(sim, rng);
+    return { begin: () => changes.start(), check: () => changes.check() };
+  },
+  events: {
+    rare: [
+      ...['voters added', 'voters removed', 'voters removed beside a dead one'],
+      ...['factor changed while unsettled', 'lowered with nodes down'],
+    ],
+  },
+};

@@ -1,22 +1,25 @@
-// The workload, the faults and the oracle of the `workers` profile: hosts with several members.
+// Hosts with one to three workers, each of which is a member.
+
 import { META_GROUP } from '../../../../src/domain/cluster/groups.js';
 import {
   dataGroups,
   hostOf,
-  keyIn,
   metaState,
   placementProblem,
   plannedNodes,
   raftStatus,
+  writeToEach,
 } from '../../cluster/replicas.js';
+import { correctWrongClocks, writeLongLivedKeys } from '../clocks.js';
 
 const WORKERS_MAX = 3;
-const CHECK_INTERVAL_MS = 20;
+const CHECK_INTERVAL_MS = 50;
 /** Replicas and leaders must have moved within this time. */
 const BALANCING_MS = 120_000;
+/** Short enough for a run to wait for the replacement of a lost host. */
+const REPLACE_MS = 6000;
 const YEAR_MS = 365 * 24 * 3_600_000;
 
-const workersOn = (sim, host) => sim.nodes.filter(({ nodeId }) => hostOf(nodeId) === host);
 const replicasOf = (sim, node) => dataGroups(sim).filter((group) => plannedNodes(sim, group).includes(node)).length;
 
 const addWorker = (sim, host) => {
@@ -31,7 +34,7 @@ const checkVoters = (sim, nodeOfReplica) => {
   const state = metaState(sim);
   if (state === undefined) return;
   const { replicationFactor } = state.settings;
-  if (replicationFactor > sim.shared.founders.length)
+  if (replicationFactor > new Set([...sim.hosts, ...sim.shared.founders]).size)
     throw new Error(`Too few hosts for ${replicationFactor} replicas`);
   for (const { id, number } of state.nodes.values()) nodeOfReplica.set(`${META_GROUP} ${number}`, id);
   for (const group of dataGroups(sim)) {
@@ -50,7 +53,7 @@ const checkVoters = (sim, nodeOfReplica) => {
 };
 
 /** Starts the further workers, whose replicas then move during the faults. One host gets the most. */
-export const startWorkers = async (sim, rng) => {
+const startWorkers = async (sim, rng) => {
   const nodeOfReplica = new Map();
   const check = () => {
     checkVoters(sim, nodeOfReplica);
@@ -59,38 +62,44 @@ export const startWorkers = async (sim, rng) => {
   check();
   // In the second case, one of three hosts has most of the members.
   const counts = rng.pick([[WORKERS_MAX, 2], [WORKERS_MAX]]);
-  for (const [at, host] of rng.shuffle(sim.shared.founders).entries()) {
+  for (const [at, host] of rng.shuffle(sim.hosts).entries()) {
     for (let count = counts[at] ?? 1; count > 1; count--) await addWorker(sim, host);
   }
 };
 
 /** All workers of a host lose power. Every group must accept writes meanwhile, and a fourth host takes its replicas. */
 const hostLost = async (sim, rng) => {
-  const { founders } = sim.shared;
+  const { hosts } = sim;
   if (rng.chance(0.5)) await sim.eventually(BALANCING_MS, () => placementProblem(sim));
-  const host = rng.pick(founders);
-  const lost = workersOn(sim, host);
+  const host = rng.pick(hosts);
+  const lost = sim.workersOn(host);
   const isSettled = placementProblem(sim) === undefined;
   sim.log(`host ${host} is lost`);
   sim.count('host lost');
-  for (const node of lost) node.kill(true);
-  const writes = (founders.length >= 3 ? dataGroups(sim) : []).map((group) =>
-    sim.newCaller('forwarded').sendUntilDone({ kind: 'put', key: keyIn(sim, group, 'host'), value: host }),
-  );
-  await Promise.all([sim.pause(rng.range(500, 5000)), ...writes]);
-  if (isSettled && founders.length > 3) {
-    const holder = () => lost.find((node) => replicasOf(sim, node) > 0);
-    await sim.eventually(BALANCING_MS, () => holder() && `${holder().nodeId} is lost, but keeps its replicas`);
-    sim.count('host re-replicated');
-  }
-  sim.log(`host ${host} returns`);
-  await Promise.all(lost.map((node) => sim.restart(node)));
+  await sim.whileDown(lost, async () => {
+    const { replicationFactor = 1 } = metaState(sim)?.settings ?? {};
+    await Promise.all([
+      sim.pause(rng.range(500, 5000)),
+      writeToEach(sim, hosts.length >= 3 ? dataGroups(sim) : [], 'host'),
+    ]);
+    if (
+      isSettled &&
+      hosts.length > Math.max(3, replicationFactor) &&
+      sim.profile.settings.replaceAfterMs === REPLACE_MS
+    ) {
+      const holder = () => lost.find((node) => replicasOf(sim, node) > 0);
+      await sim.eventually(BALANCING_MS, () => holder() && `${holder().nodeId} is lost, but keeps its replicas`);
+      sim.count('host re-replicated');
+    }
+    sim.log(`host ${host} returns`);
+  });
 };
 
 /** The host with the most workers gets a wrong clock. The other hosts must outvote it, however many workers it has. */
 const hostClockWrong = async (sim, rng) => {
-  if (sim.shared.founders.length < 3) return;
-  const [wrong] = sim.shared.founders.map((host) => workersOn(sim, host)).sort((a, b) => b.length - a.length);
+  if (sim.hosts.length < 3) return;
+  await correctWrongClocks(sim);
+  const [wrong] = sim.hosts.map((host) => sim.workersOn(host)).sort((a, b) => b.length - a.length);
   sim.log(`the wall clock of host ${hostOf(wrong[0].nodeId)} is a year ahead`);
   for (const node of wrong) node.setWrongClock(YEAR_MS);
   await sim.pause(rng.range(1000, 3000));
@@ -104,11 +113,11 @@ const hostClockWrong = async (sim, rng) => {
 
 /** A worker takes over replicas from leaders that cannot hand over, because the other hosts decline to lead. */
 const workerAdded = async (sim, rng) => {
-  const host = rng.shuffle(sim.shared.founders).find((each) => workersOn(sim, each).length < WORKERS_MAX);
+  const host = rng.shuffle(sim.hosts).find((each) => sim.workersOn(each).length < WORKERS_MAX);
   if (host === undefined || metaState(sim) === undefined) return;
   const others = sim.nodes.filter(({ nodeId }) => hostOf(nodeId) !== host);
   const decline = (isSet) => {
-    for (const node of others) node.run(() => node.parts?.opened.log.setLeaderEligible(!isSet, 'simulation'));
+    for (const node of others) node.run(() => node.parts?.opened.log.setLeaderEligible(!isSet, 'clock'));
   };
   sim.count('worker added');
   decline(true);
@@ -119,9 +128,9 @@ const workerAdded = async (sim, rng) => {
 
 /** A main worker restarts with fewer workers, and decommissions the last one. Its ID may return later. */
 const workerRemoved = async (sim, rng) => {
-  const host = rng.shuffle(sim.shared.founders).find((each) => workersOn(sim, each).length > 1);
+  const host = rng.shuffle(sim.hosts).find((each) => sim.workersOn(each).length > 1);
   if (host === undefined) return;
-  const [main, ...further] = workersOn(sim, host).sort((a, b) => (a.nodeId < b.nodeId ? -1 : 1));
+  const [main, ...further] = sim.workersOn(host).sort((a, b) => (a.nodeId < b.nodeId ? -1 : 1));
   const surplus = further.at(-1);
   const restartWith = (workers) => {
     main.workers = workers;
@@ -138,15 +147,41 @@ const workerRemoved = async (sim, rng) => {
   sim.count('worker removed');
 };
 
-export const WORKER_FAULTS = { hostLost, hostClockWrong, workerAdded, workerRemoved };
-
 const balanceProblem = (sim) => {
-  for (const host of sim.shared.founders) {
-    const counts = workersOn(sim, host).map((node) => replicasOf(sim, node));
+  for (const host of sim.hosts) {
+    const counts = sim.workersOn(host).map((node) => replicasOf(sim, node));
     if (Math.max(...counts) - Math.min(...counts) > 1) return `The workers of ${host} have ${counts} replicas`;
   }
   return undefined;
 };
 
 /** @throws Error unless all moves end, with even replica counts on each host */
-export const checkWorkers = (sim) => sim.eventually(BALANCING_MS, () => placementProblem(sim) ?? balanceProblem(sim));
+const checkWorkers = (sim) => sim.eventually(BALANCING_MS, () => placementProblem(sim) ?? balanceProblem(sim));
+
+const oneAtATime = (fault) => (sim, rng) => sim.whileIntact(() => fault(sim, rng));
+
+export const workers = {
+  kind: 'fault',
+  hosts: [2, 5],
+  groups: [1, 24],
+  configure({ settings }, rng) {
+    if (rng.chance(0.7)) settings.replaceAfterMs = REPLACE_MS;
+  },
+  faults: [
+    {
+      hostLost: oneAtATime(hostLost),
+      hostClockWrong: oneAtATime(hostClockWrong),
+      workerAdded: oneAtATime(workerAdded),
+      workerRemoved: oneAtATime(workerRemoved),
+    },
+  ],
+  attach(sim, rng) {
+    let checkKeys = async () => {};
+    return {
+      fill: async () => (checkKeys = await writeLongLivedKeys(sim)),
+      begin: () => startWorkers(sim, rng),
+      check: () => checkKeys().then(() => checkWorkers(sim)),
+    };
+  },
+  events: { rare: ['host lost', 'host re-replicated', 'host clock wrong', 'worker added', 'worker removed'] },
+};

@@ -1,10 +1,19 @@
-// The workload, the faults and the oracle of the profiles `zones` and `thirtyNodes`.
+// Nodes in three zones, of which one is lost, or two nodes in different ones.
+
 import type { Rng } from 'nori-testkit';
 import { type GroupId, META_GROUP } from '../../../../src/domain/cluster/groups.js';
 import { canGather } from '../../../../src/domain/cluster/leader-plan.js';
-import { dataGroups, keyIn, metaState, placementProblem, plannedNodes, raftStatus } from '../../cluster/replicas.js';
+import {
+  dataGroups,
+  metaState,
+  placementProblem,
+  plannedNodes,
+  raftStatus,
+  writeToEach,
+} from '../../cluster/replicas.js';
 import type { SimulatedNode } from '../../cluster/simulated-node.js';
 import type { Simulation } from '../../runner/simulation.js';
+import { atLeast, type Feature } from '../feature.js';
 
 const ZONES = ['a', 'b', 'c'];
 /** Replicas and leaders must have moved within this time. */
@@ -16,14 +25,14 @@ const assignZones = (sim: Simulation, rng: Rng): void => {
 };
 
 /** Half of the small clusters have their zones from the bootstrap on, and all large ones. */
-export const setInitialZones = (sim: Simulation, rng: Rng): void => {
+const setInitialZones = (sim: Simulation, rng: Rng): void => {
   if (rng.chance(0.5) && sim.nodes.length < 10) return;
   sim.count('zones at bootstrap');
   assignZones(sim, rng);
 };
 
 /** The others get them in a rolling restart. */
-export const addZones = async (sim: Simulation, rng: Rng): Promise<void> => {
+const addZones = async (sim: Simulation, rng: Rng): Promise<void> => {
   if (sim.nodes[0]!.zone !== '') return;
   sim.count('zones added');
   assignZones(sim, rng);
@@ -53,14 +62,15 @@ const spreadProblem = (sim: Simulation): string | undefined => {
 const leaderProblem = (sim: Simulation): string | undefined => {
   const leads = sim.nodes.map((node) => dataGroups(sim).filter((group) => raftStatus(node, group)?.role === 'leader'));
   const counts = leads.map(({ length }) => length);
-  const { leaderPlacement } = sim.shared;
+  const { leaderPlacement } = sim.profile.settings;
   const mayGather = leaderPlacement === 'gather' || (leaderPlacement === 'auto' && canGather(metaState(sim)!));
-  const isBalanced = mayGather || Math.max(...counts) - Math.min(...counts) <= 1;
+  // Leader zones overrule the balance.
+  const isBalanced = mayGather || sim.profile.has.replicationFactor || Math.max(...counts) - Math.min(...counts) <= 1;
   return leads.flat().length === sim.groups && isBalanced ? undefined : `The nodes lead ${counts.join(', ')} groups`;
 };
 
 /** All nodes of a zone lose power. If the replicas were spread, every group must accept writes meanwhile. */
-export const zoneLost = async (sim: Simulation, rng: Rng): Promise<void> => {
+const zoneLost = async (sim: Simulation, rng: Rng): Promise<void> => {
   // Otherwise the zone is lost while replicas are still moving.
   if (rng.chance(0.6)) await sim.eventually(BALANCING_MS, () => spreadProblem(sim));
   const isSpread = spreadProblem(sim) === undefined;
@@ -68,28 +78,19 @@ export const zoneLost = async (sim: Simulation, rng: Rng): Promise<void> => {
   const lost = sim.nodes.filter((node) => node.zone === zone);
   sim.log(`zone ${zone} (${lost.map(({ nodeId }) => nodeId).join(', ')}) is lost`);
   sim.count('zone lost');
-  for (const node of lost) node.kill(true);
-  const writes = (isSpread ? dataGroups(sim) : []).map((group) =>
-    sim.newCaller('forwarded').sendUntilDone({ kind: 'put', key: keyIn(sim, group, 'zone'), value: zone }),
-  );
-  await Promise.all([sim.pause(rng.range(1000, 14_000)), ...writes]);
-  const holdsReplicas = (node: SimulatedNode) =>
-    dataGroups(sim).some((group) => plannedNodes(sim, group).includes(node));
-  if (!lost.some(holdsReplicas)) sim.count('zone re-replicated');
-  sim.log(`zone ${zone} returns`);
-  await Promise.all(lost.map((node) => sim.restart(node)));
+  await sim.whileDown(lost, async () => {
+    await Promise.all([sim.pause(rng.range(1000, 14_000)), writeToEach(sim, isSpread ? dataGroups(sim) : [], 'zone')]);
+    const holdsReplicas = (node: SimulatedNode) =>
+      dataGroups(sim).some((group) => plannedNodes(sim, group).includes(node));
+    if (!lost.some(holdsReplicas)) sim.count('zone re-replicated');
+    sim.log(`zone ${zone} returns`);
+  });
 };
 
 /** Two nodes in different zones stay down until every group with a quorum has replaced them. The others must stay. */
-export const twoNodesDead = async (sim: Simulation, rng: Rng): Promise<void> => {
-  const writeTo = (groups: readonly GroupId[]): Promise<unknown> =>
-    Promise.all(
-      groups.map((group) =>
-        sim.newCaller('forwarded').sendUntilDone({ kind: 'put', key: keyIn(sim, group, 'dead'), value: 'x' }),
-      ),
-    );
+const twoNodesDead = async (sim: Simulation, rng: Rng): Promise<void> => {
   // A group starts with its first write.
-  await writeTo(dataGroups(sim));
+  await writeToEach(sim, dataGroups(sim), 'dead');
   await sim.eventually(BALANCING_MS, () => spreadProblem(sim));
   const [first, ...others] = rng.shuffle(sim.nodes);
   const dead = [first!, others.find(({ zone }) => zone !== first!.zone)!];
@@ -114,7 +115,7 @@ export const twoNodesDead = async (sim: Simulation, rng: Rng): Promise<void> => 
     const group = damaged.find((each) => deadIn(each) > 0);
     return group === undefined ? undefined : `Group ${group} still has a replica on a dead node`;
   });
-  await writeTo(damaged);
+  await writeToEach(sim, damaged, 'dead');
   if (replicasOfStuck() !== before)
     throw new Error(`Groups without a quorum moved from ${before} to ${replicasOfStuck()}`);
   sim.count('two nodes replaced');
@@ -123,5 +124,40 @@ export const twoNodesDead = async (sim: Simulation, rng: Rng): Promise<void> => 
 };
 
 /** @throws Error unless every group survives the loss of any zone, and spread leaders are balanced to within one */
-export const checkZones = (sim: Simulation): Promise<void> =>
+const checkZones = (sim: Simulation): Promise<void> =>
   sim.eventually(BALANCING_MS, () => spreadProblem(sim) ?? leaderProblem(sim));
+
+export const zones: Feature = {
+  kind: 'fault',
+  weight: 0.6,
+  hosts: atLeast(5),
+  groups: [1, 30],
+  configure({ settings }) {
+    // Some zones are lost for long enough to be replaced.
+    settings.replaceAfterMs = 6000;
+  },
+  faults: [{ zoneLost: (sim, rng) => sim.whileIntact(() => zoneLost(sim, rng)) }],
+  attach(sim, rng) {
+    setInitialZones(sim, rng);
+    return {
+      begin: () => addZones(sim, rng),
+      async check() {
+        await sim.calm();
+        // A group starts with its first write.
+        await writeToEach(sim, dataGroups(sim), 'zone');
+        await checkZones(sim);
+      },
+    };
+  },
+  events: { common: ['zone lost'], rare: ['zones at bootstrap', 'zones added', 'zone re-replicated'] },
+};
+
+export const thirtyNodes: Feature = {
+  kind: 'fault',
+  weight: 0.03,
+  needs: ['zones'],
+  hosts: [30, 30],
+  groups: [30, 30],
+  isolatedFaults: { twoNodesDead },
+  events: { common: ['two nodes replaced'], rare: ['group left without a quorum'] },
+};

@@ -1,9 +1,11 @@
-// The faults and final checks of the profiles whose transactions span Raft groups.
+// The faults and final checks of transactions that span Raft groups.
+
 import type { Rng } from 'nori-testkit';
 import type { GroupId } from '../../../../src/domain/cluster/groups.js';
 import { dataGroups } from '../../cluster/replicas.js';
 import type { SimulatedNode } from '../../cluster/simulated-node.js';
 import type { Simulation } from '../../runner/simulation.js';
+import type { Feature } from '../feature.js';
 import { COUNTERS, SPREAD } from './txn-invariants.js';
 
 /** After healing, the last transaction has ended everywhere within this time. */
@@ -85,8 +87,6 @@ const stepsDelayed = async (sim: Simulation, rng: Rng): Promise<void> => {
   }
 };
 
-export const CROSS_GROUP_FAULTS = { stepInterrupted, decisionsDelayed, stepsDelayed };
-
 /** For a healed cluster. @throws Error unless all of many transfers on the same accounts get their result */
 export const checkContention = async (sim: Simulation, rng: Rng): Promise<void> => {
   const transfer = async (): Promise<boolean> => {
@@ -121,3 +121,19 @@ export const checkSettled = (sim: Simulation): Promise<void> =>
     }
     return undefined;
   });
+
+/** The keys of each bank, roster and history are in several shards. */
+export const crossGroup: Feature = {
+  kind: 'workload',
+  weight: 2,
+  needs: ['transactions'],
+  faults: [{ stepInterrupted, decisionsDelayed, stepsDelayed }],
+  events: {
+    common: ['contention checked'],
+    rare: [
+      ...['part committed', 'part aborted', 'request met a lock', 'expired while locked', 'lock shared'],
+      ...['scan in a history', 'part prepared again', 'decision void'],
+      ...['prepare', 'decide', 'resolve', 'forget'].map((kind) => `interrupted after a ${kind}`),
+    ],
+  },
+};

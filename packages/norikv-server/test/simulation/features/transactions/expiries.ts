@@ -11,6 +11,8 @@ import type { ObservedEntry, TextChange } from '../../cluster/group-model.js';
 import { dataGroups, groupOf } from '../../cluster/replicas.js';
 import type { SimulatedNode } from '../../cluster/simulated-node.js';
 import type { Simulation } from '../../runner/simulation.js';
+import type { Feature } from '../feature.js';
+import { workloadOf } from './workload.js';
 
 export const LEASE_PREFIX = `${TXN_PREFIX}{lease`;
 const TAGS = 4;
@@ -26,7 +28,7 @@ const READ_SHARE = 0.15;
 export const isShortLived = ({ clock }: Simulation, { expiresAtMs }: { readonly expiresAtMs: number }): boolean =>
   expiresAtMs > 0 && expiresAtMs < clock.now() + LONG_TTL_MS / 2;
 
-/** Runs the job `expire`. */
+/** Runs the workload `expire`. */
 export class Expiries {
   readonly #sim: Simulation;
   readonly #log: AppliedLog;
@@ -73,7 +75,7 @@ export class Expiries {
   /** The expiry may have passed. No increment reaches the value of another such put. */
   #putUntil(rng: Rng, key: string): TextWrite {
     // The released build knows no such put.
-    if (this.#sim.profile.upgrades) return this.#put(key, 1);
+    if (this.#sim.shared.installed.size > 0) return this.#put(key, 1);
     const value = `-${++this.#count}000`;
     const expiresAtMs =
       Math.floor(this.#sim.clock.now()) + rng.pick([-60_000, rng.range(-10, 30), rng.range(30, 2000)]);
@@ -152,13 +154,17 @@ export class Expiries {
    */
   async checkRestored(node: SimulatedNode, rows: readonly KeyRow[]): Promise<void> {
     const { clock } = this.#sim;
-    const isLong = (row: KeyRow): boolean => row.expiresAtMs > 0 && !isShortLived(this.#sim, row);
+    const [fromMs, toMs] = [clock.now() + LONG_TTL_MS / 2, clock.now() + 1.5 * LONG_TTL_MS];
+    const isLong = ({ expiresAtMs }: KeyRow): boolean => expiresAtMs >= fromMs && expiresAtMs < toMs;
     const awaited = new Set(rows.filter(isLong).map(({ key }) => textOf(key)));
     const query = { keys: [], prefixes: [new Uint8Array(0)], initial: false, cursor: '', progressIntervalMs: 1000 };
     const feed = node.service!.watch({ ...query, expiries: true });
     await feed.next();
     node.setWrongClock(2 * LONG_TTL_MS);
-    for (const untilMs = clock.monotonic() + JUMP_LASTS_MS + DRAIN_MS; awaited.size > 0;) {
+    // The node believes a jump only once it has lasted. No other node runs any more, so that time can be skipped.
+    await this.#sim.pause(3000);
+    clock.skip(JUMP_LASTS_MS);
+    for (const untilMs = clock.monotonic() + DRAIN_MS; awaited.size > 0;) {
       if (clock.monotonic() > untilMs) throw new Error(`The restored ${[...awaited][0]} has no expiry event`);
       for (const { kind, key } of (await feed.next()).changes.filter(isLong)) {
         if (kind === 'expire' && awaited.delete(textOf(key))) this.#sim.count('expired after a restore');
@@ -168,3 +174,14 @@ export class Expiries {
     feed.close();
   }
 }
+
+/** Up to 16 keys expire at once. Some are renewed, overwritten or deleted within milliseconds of their expiry. */
+export const expiries: Feature = {
+  kind: 'workload',
+  needs: ['appliedLog'],
+  workloads: workloadOf('expire', 'forwarded', 'sdk', 'plain'),
+  events: {
+    common: ['expired by a sweep'],
+    rare: ['read after an event', 'expired by a request', 'absolute expiry stored', 'written before the activation'],
+  },
+};

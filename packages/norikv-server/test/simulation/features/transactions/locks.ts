@@ -1,4 +1,5 @@
 // Callers that compete for one lock through norikv-client.
+
 import type { Rng } from 'nori-testkit';
 import { type Lock, type NoriClient, NoriError } from '../../../../../norikv-client/src/index.js';
 import type { Caller } from '../../clients/caller.js';
@@ -6,6 +7,8 @@ import { connectClient, isExpectedError } from '../../clients/requesters.js';
 import { type Cell, TXN_PREFIX, versionText } from '../../clients/txn-requests.js';
 import type { TextChange } from '../../cluster/group-model.js';
 import type { Simulation } from '../../runner/simulation.js';
+import type { Feature } from '../feature.js';
+import { workloadOf } from './workload.js';
 
 const KEY = `${TXN_PREFIX}{lock}`;
 /** Holders write their tokens here, with the lock's check. */
@@ -20,8 +23,7 @@ const ORDERED_WAITERS = 5;
 const ARRIVAL_MS = 300;
 
 /**
- * Runs the job `lock`. Waiters give up, and some callers claim the key without the queue, and let it
- * expire. The profile must have no faults of clocks, which may end a lock early.
+ * Runs the workload `lock`. Waiters give up, and some callers claim the key without the queue, and let it expire.
  */
 export class Locks {
   readonly #sim: Simulation;
@@ -50,7 +52,7 @@ export class Locks {
     const lock = await (timeoutMs === undefined ? this.#inTime(acquiring) : acquiring.catch(this.#tolerate));
     if (lock === undefined) return sim.count('lock not acquired');
     await sim.pause(rng.chance(0.1) ? rng.range(300, TTL_MS) : rng.range(0, 50));
-    const fenced = sim.profile.spansGroups ? REMOTE_KEY : FENCED_KEY;
+    const fenced = sim.profile.has.crossGroup ? REMOTE_KEY : FENCED_KEY;
     const writes = [{ kind: 'put', key: fenced, value: versionText(lock.token) }] as const;
     await caller.send({ kind: 'txn', key: KEY, txn: { checks: [{ key: KEY, is: lock.token }], writes } });
     if (lock.signal.aborted) sim.count('lock lost');
@@ -77,6 +79,8 @@ export class Locks {
   }
 
   #checkHolders(): void {
+    // A clock that jumps may end a lock early. The checks of the fenced writes hold even then.
+    if (this.#sim.shared.clocks.ms > 0) return;
     const newest = Math.max(...this.#owners.keys());
     for (const [index, { signal }] of this.#acquired) {
       if (index === newest || signal.aborted) continue;
@@ -150,3 +154,10 @@ export class Locks {
     sim.count('lock order checked');
   }
 }
+
+export const locks: Feature = {
+  kind: 'workload',
+  needs: ['appliedLog'],
+  workloads: workloadOf('lock', 'sdk', 'sdk', 'sdk', 'sdk', 'forwarded'),
+  events: { common: ['lock acquired', 'lock order checked'], rare: ['lock lost', 'lock not acquired'] },
+};

@@ -1,4 +1,5 @@
-// The workloads, faults and final checks of the profiles with transactions and watch.
+// The applied log, and the workloads, faults and final checks of transactions and watches that rest on it.
+
 import { isDeepStrictEqual } from 'node:util';
 import type { Rng } from 'nori-testkit';
 import type { KeyRow } from '../../../../src/backup/key-row.js';
@@ -9,27 +10,28 @@ import { readText } from '../../../../src/domain/codec/byte-text.js';
 import type { TxnStep } from '../../../../src/domain/txn/step.js';
 import { PEER_METHOD } from '../../../../src/ports/peer-calls.js';
 import type { Caller } from '../../clients/caller.js';
-import { type Cell, TXN_PREFIX, textOf } from '../../clients/txn-requests.js';
+import { type Cell, textOf } from '../../clients/txn-requests.js';
 import { plainWatch, type WatchRequest } from '../../clients/watch-streams.js';
 import { AppliedLog, type AppliedLogObserver, recordAppliesIn } from '../../cluster/applied-log.js';
 import { fold, type GroupModel, type ObservedEntry, type TextChange } from '../../cluster/group-model.js';
 import { dataGroups, groupOf } from '../../cluster/replicas.js';
 import type { Simulation } from '../../runner/simulation.js';
 import type { Expectation } from '../backups/backup-oracles.js';
+import type { Feature } from '../feature.js';
 import { Views } from '../views/views.js';
 import { Watcher } from '../watch/watcher.js';
 import { checkContention, checkSettled } from './cross-group.js';
 import { Expiries, isShortLived } from './expiries.js';
 import { Locks } from './locks.js';
+import { writesOvertaken } from './overtaken-writes.js';
 import { TxnHistories } from './txn-histories.js';
 import { COUNTERS, checkInvariants, SPREAD, TxnInvariants } from './txn-invariants.js';
+import { workloadOf } from './workload.js';
 
-/** The longest pause between two transactions of a caller. */
-const REST_MS = 100;
 const BURST_CALLS = 8;
 
 /**
- * Runs the jobs `transact`, `history`, `expire`, `lock`, `follow` and `view`.
+ * Runs the workloads `transact`, `history`, `expire`, `lock`, `follow` and `view`.
  *
  * 1. From its construction on, {@link AppliedLog} records what the replicas apply. The invariants of the banks and
  *    rosters must hold after every entry.
@@ -41,7 +43,7 @@ export class Transactions implements AppliedLogObserver {
   readonly invariants: TxnInvariants;
   readonly histories: TxnHistories;
   readonly expiries: Expiries;
-  /** Undefined unless the profile has views. */
+  /** Undefined unless the run has views. */
   readonly views: Views | undefined;
   readonly #sim: Simulation;
   readonly #locks: Locks;
@@ -57,12 +59,14 @@ export class Transactions implements AppliedLogObserver {
     this.#rng = rng;
     this.invariants = new TxnInvariants(sim);
     this.histories = new TxnHistories(sim);
-    this.views = sim.profile.hasViews ? new Views(sim, this.histories) : undefined;
+    this.views = sim.profile.has.views ? new Views(sim, this.histories) : undefined;
     this.#locks = new Locks(sim);
     this.#log = new AppliedLog(this, sim.clock);
     this.expiries = new Expiries(sim, this.#log, rng.fork());
     recordAppliesIn(this.#log);
-    for (const node of sim.nodes) node.onCall ??= (method, body) => this.#countCall(method, body);
+    sim.forEveryNode((node) => {
+      node.onCall ??= (method, body) => this.#countCall(method, body);
+    });
   }
 
   #countCall(method: number, body: Uint8Array): Uint8Array {
@@ -83,7 +87,7 @@ export class Transactions implements AppliedLogObserver {
     }
     const workloads = { transact: this.invariants, history: this.histories, expire: this.expiries, lock: this.#locks };
     await (job === 'view' ? this.views! : workloads[job]).step(caller, rng);
-    await this.#sim.pause(rng.next() * (this.#sim.profile.restMs ?? REST_MS));
+    await this.#sim.pause(rng.next() * this.#sim.profile.restMs);
   }
 
   /** A watcher of all keys that uses only one node. */
@@ -153,24 +157,22 @@ export class Transactions implements AppliedLogObserver {
   /** @param isHealed false if the cluster has lost its quorum. @throws Error that describes the first violation */
   async check(isHealed: boolean): Promise<void> {
     const watchers = [...this.#watchers.values()];
-    const { spansGroups } = this.#sim.profile;
+    const { crossGroup } = this.#sim.profile.has;
     if (isHealed) {
-      if (spansGroups && this.#sim.profile.callers.transact) await checkContention(this.#sim, this.#rng);
-      if (spansGroups) await checkSettled(this.#sim);
+      if (crossGroup) await checkContention(this.#sim, this.#rng);
+      if (crossGroup) await checkSettled(this.#sim);
       await this.views?.checkProgress(this.#rng);
       await this.expiries.drain();
       await this.#locks.checkOrder(this.#rng);
       await Promise.all([...watchers.map((watcher) => watcher.finish()), this.invariants.check()]);
-      if (spansGroups) await checkSettled(this.#sim);
+      if (crossGroup) await checkSettled(this.#sim);
     } else for (const watcher of watchers) watcher.close();
     this.histories.check();
     this.views?.checkAborted();
-    // A restored node has another log.
-    recordAppliesIn(undefined);
   }
 
-  /** @returns the rows of the other workloads. @throws Error if those of this one are not as they were at the cut */
-  checkRestored(rows: readonly KeyRow[], { name, positions }: Expectation): KeyRow[] {
+  /** @throws Error if the rows are not as they were at the cut */
+  checkRestored(rows: readonly KeyRow[], { name, positions }: Expectation): void {
     const restored = new Map<string, Cell>();
     for (const { key, value, version, expiresAtMs } of rows) {
       const { term, index } = version;
@@ -189,16 +191,15 @@ export class Transactions implements AppliedLogObserver {
     for (const key of positions === undefined ? [] : new Set([...applied.keys(), ...restored.keys()])) {
       const cells = [restored.get(key), applied.get(key)];
       // A restore may omit a key that has expired.
-      if (!key.startsWith(TXN_PREFIX) || (cells[0] === undefined && isShortLived(this.#sim, cells[1]!))) continue;
+      if (cells[0] === undefined && isShortLived(this.#sim, cells[1]!)) continue;
       if (isDeepStrictEqual(cells[0], cells[1])) continue;
       throw new Error(`${name} restores ${key} as ${JSON.stringify(cells[0])}, not ${JSON.stringify(cells[1])}`);
     }
-    return rows.filter(({ key }) => !textOf(key).startsWith(TXN_PREFIX));
   }
 }
 
 /** One client sends transactions on the same keys in one frame, so that their leader packs them together. */
-export const txnsContended = async (sim: Simulation, rng: Rng): Promise<void> => {
+const txnsContended = async (sim: Simulation, rng: Rng): Promise<void> => {
   const { invariants, histories } = sim.transactions!;
   const caller = sim.writers.find(({ kind }) => kind === 'sdk');
   if (caller === undefined) return;
@@ -215,7 +216,7 @@ export const txnsContended = async (sim: Simulation, rng: Rng): Promise<void> =>
 };
 
 /** Read-only transactions wait at a paused node for counters that its successors have incremented meanwhile. */
-export const txnsAtDeposedLeader = async (sim: Simulation, rng: Rng): Promise<void> => {
+const txnsAtDeposedLeader = async (sim: Simulation, rng: Rng): Promise<void> => {
   const { invariants } = sim.transactions!;
   const node = rng.pick(sim.nodes);
   sim.log(`${node.nodeId} is paused, and resumes with read-only transactions waiting`);
@@ -231,4 +232,30 @@ export const txnsAtDeposedLeader = async (sim: Simulation, rng: Rng): Promise<vo
   }
   await sim.pause(rng.range(5, 100));
   node.resume();
+};
+
+/** Every replica must apply each entry as a model does, which shares no code with the server. */
+export const appliedLog: Feature = {
+  kind: 'setting',
+  attach(sim, rng) {
+    const own = new Transactions(sim, rng);
+    sim.transactions = own;
+    return { drain: (isHealed) => own.check(isHealed) };
+  },
+};
+
+/** Bank transfers, an on-call roster and counters, and short histories on three keys. */
+export const transactions: Feature = {
+  kind: 'workload',
+  weight: 2,
+  needs: ['appliedLog'],
+  workloads: {
+    ...workloadOf('transact', 'sdk', 'forwarded', 'plain'),
+    ...workloadOf('history', 'forwarded', 'sdk', 'plain'),
+  },
+  faults: [{ txnsContended, txnsAtDeposedLeader, writesOvertaken }],
+  events: {
+    common: ['transaction committed', 'transaction rejected'],
+    rare: ['transaction unknown', 'transaction repeated', 'overtaken writes completed'],
+  },
 };

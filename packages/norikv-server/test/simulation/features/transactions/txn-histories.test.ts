@@ -104,7 +104,11 @@ test.each([
 });
 
 test('a call follows an earlier return at the same virtual time', async () => {
-  const histories = new TxnHistories({ profile: {}, clock: { monotonic: () => 1 }, shared: { clocks: { ms: 0 } } });
+  const histories = new TxnHistories({
+    profile: { has: {} },
+    clock: { monotonic: () => 1 },
+    shared: { installed: new Map(), clocks: { ms: 0 } },
+  });
   const send = (request, result) => histories.send({ send: async () => result }, histories.current, request);
   await send(A, { kind: 'written', version: version(1) });
   await send({ kind: 'get', key: 'a' }, { kind: 'absent' });
@@ -114,7 +118,11 @@ test('a call follows an earlier return at the same virtual time', async () => {
 test('only a transaction that may have committed lets a key outlive its TTL', async () => {
   const checkAfter = async (kind) => {
     let nowMs = 0;
-    const sim = { profile: { spansGroups: true }, clock: { monotonic: () => nowMs }, shared: { clocks: { ms: 0 } } };
+    const sim = {
+      profile: { has: { crossGroup: true } },
+      clock: { monotonic: () => nowMs },
+      shared: { installed: new Map(), clocks: { ms: 0 } },
+    };
     const histories = new TxnHistories(sim);
     const send = (request, result) => histories.send({ send: async () => result }, histories.current, request);
     await send(put('a', '1', 10), { kind: 'written', version: version(1) });

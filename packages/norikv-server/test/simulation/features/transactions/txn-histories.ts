@@ -9,7 +9,7 @@ import type { Simulation } from '../../runner/simulation.js';
 
 const OPERATIONS_PER_HISTORY = 30;
 const KEY_NAMES = ['a', 'b', 'c'];
-/** In a profile that spans groups: two keys with the history's hash tag, and two without. */
+/** With the feature `crossGroup`: two keys with the history's hash tag, and two without. */
 const spreadKeysOf = (tag: string): string[] => [`${tag}a`, `${tag}b`, `${untagged(tag)}c`, `${untagged(tag)}d`];
 const untagged = (tag: string): string => tag.replace(/[{}]/g, '.');
 /** Clocks truncate to whole milliseconds, and the callers round their times. */
@@ -180,7 +180,7 @@ export class TxnHistories {
   /** The history that the next operation belongs to. */
   get current(): History {
     const number = Math.floor(this.#count / OPERATIONS_PER_HISTORY);
-    const prefix = this.#sim.profile.hasViews ? `${TXN_PREFIX}${number}:` : TXN_PREFIX;
+    const prefix = this.#sim.profile.has.views ? `${TXN_PREFIX}${number}:` : TXN_PREFIX;
     const tag = `${prefix}{history ${number}}`;
     return { tag, prefix, keys: spreadKeysOf(tag).sort() };
   }
@@ -214,7 +214,7 @@ export class TxnHistories {
   async step(caller: Caller, rng: Rng): Promise<void> {
     const id = ++this.#count;
     const { tag } = this.current;
-    const { spansGroups } = this.#sim.profile;
+    const spansGroups = this.#sim.profile.has.crossGroup;
     const keys = spansGroups ? rng.shuffle(spreadKeysOf(tag)) : rng.shuffle(KEY_NAMES).map((name) => tag + name);
     if (spansGroups && caller.kind !== 'sdk' && rng.chance(0.2)) return this.#scan(caller, rng, tag, id, keys[0]!);
     const { request, txn } = rng.chance(0.6) ? this.#txn(rng, tag, keys) : this.#plain(rng, caller, keys);
@@ -277,7 +277,7 @@ export class TxnHistories {
     };
     const writes = some(0.45).map(write);
     // A leader of a released build would create the key.
-    const kept = this.#sim.profile.upgrades ? writes.filter((each) => each.keepTtl) : [];
+    const kept = this.#sim.shared.installed.size > 0 ? writes.filter((each) => each.keepTtl) : [];
     const checks = [...some(0.2).map(check), ...kept.map(({ key }) => ({ key, is: 'present' as const }))];
     const txn = { checks, reads: writes.length === 0 ? keys : some(0.5), writes };
     return { request: { kind: 'txn', key: tag, txn }, txn };
@@ -313,7 +313,7 @@ export class TxnHistories {
 
   /** The transactions that may have locked a key by then. A lock postpones its expiry, unless it fails. */
   #lockersOf(key: string, untilAt: number): Operation<Input, Output>[] {
-    if (!this.#sim.profile.spansGroups) return [];
+    if (!this.#sim.profile.has.crossGroup) return [];
     return this.#operations.filter(({ input, output, callAt }) => {
       if (!('txn' in input) || output === FAILED || callAt > untilAt) return false;
       // The commit of a callback is a `txn` with a check for each get. Its ranges postpone nothing.

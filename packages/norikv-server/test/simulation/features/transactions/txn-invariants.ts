@@ -61,14 +61,14 @@ export class TxnInvariants {
 
   constructor(sim: Simulation) {
     this.#sim = sim;
-    this.keys = sim.profile.spansGroups ? SPREAD : TAGGED;
+    this.keys = sim.profile.has.crossGroup ? SPREAD : TAGGED;
   }
 
   /** Runs one random action of the three workloads. */
   async step(caller: Caller, rng: Rng): Promise<void> {
     const roll = rng.int(100);
     const { banks, rosters } = this.keys;
-    if (roll < 4 && this.#sim.profile.spansGroups) await this.#wideTransfer(caller, rng);
+    if (roll < 4 && this.#sim.profile.has.crossGroup) await this.#wideTransfer(caller, rng);
     else if (roll < 25) await this.transfer(caller, rng, rng.pick(banks));
     else if (roll < 40) await this.#checkedTransfer(caller, rng, rng.pick(banks));
     else if (roll < 50) await this.#audit(caller, rng.pick([...banks, ...rosters]));
@@ -143,7 +143,7 @@ export class TxnInvariants {
   async increment(caller: Caller, rng: Rng, key: string): Promise<void> {
     const tally = this.#tallies.get(key)!;
     const before = tally.highest;
-    const keys = this.#sim.profile.spansGroups ? [key, key.replace(/[{}]/g, '.')] : [key];
+    const keys = this.#sim.profile.has.crossGroup ? [key, key.replace(/[{}]/g, '.')] : [key];
     const result = await this.#write(caller, rng, { writes: keys.map((key) => ({ kind: 'increment', key, by: 1 })) });
     if (result.kind === 'unknown') tally.unknown++;
     if (result.kind !== 'committed') return;

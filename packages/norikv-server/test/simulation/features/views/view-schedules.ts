@@ -1,5 +1,6 @@
 // Directed schedules for snapshots and callbacks. Each arranges one order of events that random faults rarely reach.
 // They assert only that their calls succeed, and leave the results to the checker of histories.
+
 import type { Rng } from 'nori-testkit';
 import { NodeError } from '../../../../src/domain/node-error.js';
 import { PEER_METHOD } from '../../../../src/ports/peer-calls.js';
@@ -8,6 +9,7 @@ import type { TextTxn } from '../../clients/txn-requests.js';
 import { dataGroups, groupOf, historyKeyIn, keyIn } from '../../cluster/replicas.js';
 import type { SimulatedNode } from '../../cluster/simulated-node.js';
 import type { Simulation } from '../../runner/simulation.js';
+import { atLeast, type Feature } from '../feature.js';
 import type { History } from '../transactions/txn-histories.js';
 import { ViewReader } from './view-reader.js';
 import type { Run } from './views.js';
@@ -396,7 +398,8 @@ const SCHEDULES: Readonly<Record<string, (stage: Stage, keys: readonly string[])
 /** Runs every schedule once. No other fault may run meanwhile. */
 const viewsScheduled = async (sim: Simulation, rng: Rng): Promise<void> => {
   const caller = sim.callers.find(({ kind }) => kind === 'sdk');
-  if (caller === undefined || sim.coverage['schedule completed']) return;
+  if (caller === undefined) return;
+  await sim.parkCallers();
   for (const [name, schedule] of Object.entries(SCHEDULES)) {
     const stage = new Stage(sim, rng, caller, name.startsWith('a prefix'));
     // This waits out the coordinator's cooldown after a slow cut, and wakes the groups.
@@ -408,10 +411,11 @@ const viewsScheduled = async (sim: Simulation, rng: Rng): Promise<void> => {
     sim.transactions!.histories.check();
     sim.count('schedule completed');
   }
+  sim.resumeCallers();
 };
 
 /** Calls between nodes arrive late and out of order, while Raft's messages are on time. */
-const callsDelayed = async (sim: Simulation, rng: Rng): Promise<void> => {
+export const callsDelayed = async (sim: Simulation, rng: Rng): Promise<void> => {
   const delayMsMax = rng.pick([20, DELAY_MS, BEYOND_FREEZE_MS]);
   sim.log(`some calls between nodes take up to ${delayMsMax} ms`);
   for (const node of sim.nodes) node.callDelayMs = () => (rng.chance(0.2) ? rng.int(delayMsMax) : 0);
@@ -441,4 +445,23 @@ const clocksStopped = async (sim: Simulation, rng: Rng): Promise<void> => {
   correctClocks();
 };
 
-export const VIEW_FAULTS = { viewsScheduled, callsDelayed, clocksStopped };
+export const viewSchedules: Feature = {
+  kind: 'fault',
+  weight: 0.3,
+  needs: ['views'],
+  hosts: atLeast(3),
+  groups: atLeast(3),
+  isolatedFaults: { viewsScheduled },
+  events: { common: ['schedule completed'] },
+};
+
+/** No caller asks for `lease`, because the fault breaks its assumption. */
+export const stoppedClocks: Feature = {
+  kind: 'fault',
+  weight: 0.3,
+  needs: ['views'],
+  hosts: atLeast(3),
+  excludes: { leases: 'A stopped clock keeps a lease beyond its term, which is what that oracle forbids' },
+  isolatedFaults: { clocksStopped },
+  events: { common: ['lease outlived a pause'] },
+};

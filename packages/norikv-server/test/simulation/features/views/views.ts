@@ -1,4 +1,5 @@
 // Snapshots and callback transactions through norikv-client. They join the histories of txn-histories.ts.
+
 import { type Rng, UNKNOWN } from 'nori-testkit';
 import { NoriError } from '../../../../../norikv-client/src/index.js';
 import type { Caller } from '../../clients/caller.js';
@@ -10,9 +11,12 @@ import { mayPin, pinProblem } from '../../cluster/pins.js';
 import { dataGroups, groupOf, historyKeyIn } from '../../cluster/replicas.js';
 import type { SimulatedNode } from '../../cluster/simulated-node.js';
 import type { Simulation } from '../../runner/simulation.js';
+import type { Feature } from '../feature.js';
 import { type History, type TxnHistories, ttlOf } from '../transactions/txn-histories.js';
 import { checkInvariants, SPREAD } from '../transactions/txn-invariants.js';
+import { workloadOf } from '../transactions/workload.js';
 import { ViewReader } from './view-reader.js';
+import { callsDelayed } from './view-schedules.js';
 
 /** A snapshot ends this long after its last read. */
 const IDLE_MS = 60_000;
@@ -41,7 +45,7 @@ export interface Run {
 }
 
 /**
- * Runs the job `view`. In a history:
+ * Runs the workload `view`. In a history:
  *
  * - A snapshot is one read between the call that opens it and that call's return, however late its keys are read.
  * - The last run of a callback that commits is one operation, with its reads and writes.
@@ -358,3 +362,26 @@ export class Views {
     return this.#sim.eventually(2 * IDLE_MS, () => this.#sim.nodes.map(pinProblem).find(Boolean));
   }
 }
+
+export const views: Feature = {
+  kind: 'workload',
+  weight: 1.5,
+  needs: ['crossGroup'],
+  groups: [1, 24],
+  configure(profile) {
+    profile.checksHealth = true;
+    profile.restMs = Math.max(profile.restMs, 600);
+  },
+  workloads: workloadOf('view', 'sdk', 'sdk', 'sdk'),
+  faults: [{ callsDelayed }],
+  attach: (sim) => ({ check: () => sim.transactions!.views!.checkReleased() }),
+  events: {
+    common: ['snapshot read', 'callback committed with a range', 'callback rerun', 'aborted read checked'],
+    rare: [
+      ...['callback read after its writes', 'callback committed beside a leaderless group', 'callback committed'],
+      ...['callback unknown', 'snapshot lost', 'snapshot outlived a leader', 'snapshot outlived its idle time'],
+      ...['snapshot outlived a replica', 'peer call Enter', 'peer call GiveWay', 'peer call AnnounceQueues'],
+      ...['prefix snapshot read', 'prefix snapshot without other groups'],
+    ],
+  },
+};

@@ -19,7 +19,9 @@ export const keepLeading = ({ opened }: StartedParts): void => {
  * breaks. That holds only while no other fault takes a node or link away.
  */
 export const linkBroken = async (sim: Simulation, rng: Rng): Promise<void> => {
-  const ends = rng.shuffle(sim.shared.nodeIds).slice(0, 2) as [string, string];
+  // The watches need a third node as their relay.
+  if (sim.hosts.length < 3) return;
+  const ends = rng.shuffle(sim.hosts).slice(0, 2) as [string, string];
   const [from, to] = ends;
   const isBothWays = rng.chance(0.5);
   // Otherwise the leaders would leave the ends of the link, and the watches would need no relay.
@@ -44,4 +46,5 @@ export const linkBroken = async (sim: Simulation, rng: Rng): Promise<void> => {
   sim.log(`the link from ${from} to ${to} is repaired`);
   sim.disconnect(from, to);
   sim.wires.lift(from, to);
+  for (const { parts } of sim.nodes) delete parts!.opened.log.setStandings;
 };

@@ -87,7 +87,8 @@ export class WatchOracle {
     if (request.cursor !== undefined) this.#term = termOf(request.cursor);
     this.#openedAtMs = sim.clock.monotonic();
     // A leader of a released build does not report them.
-    this.#decidedParts = sim.profile.upgrades ? [] : log.spreadParts.filter(({ changes }) => changes.some(this.#wants));
+    this.#decidedParts =
+      sim.shared.installed.size > 0 ? [] : log.spreadParts.filter(({ changes }) => changes.some(this.#wants));
     this.#indexes = request.cursor === undefined ? undefined : this.#indexesOf(request.cursor);
     if (request.cursor !== undefined) this.#merge = mergeOf(request.cursor);
     if (this.#indexes !== undefined) this.#state = this.#startingState(this.#indexes);
@@ -254,7 +255,7 @@ export class WatchOracle {
   /** The order of the entries, and what follows from it for a watch that has loaded its own initial state. */
   #checkWhole({ starts, indexes }: Merge): void {
     // During an upgrade, an SDK may have begun the watch without the merge.
-    const isFresh = this.#request.cursor === undefined && this.#sim.profile.upgrades === undefined;
+    const isFresh = this.#request.cursor === undefined && this.#sim.shared.installed.size === 0;
     for (const { attempt, group, prepareIndex, home, decisionIndex, resolveIndex, isCopied, changes } of this.#log
       .spreadParts) {
       if (!changes.some(this.#wants)) continue;

@@ -36,7 +36,7 @@ const pickRanges = (sim: Simulation, rng: Rng): Ranges => {
     return { keys: [], prefixes: [rng.pick(['', TXN_PREFIX, LEASE_PREFIX, `${TXN_PREFIX}{history`])] };
   }
   const families = [...BANKS, ...ROSTERS, ...sim.families.slice(0, 2)];
-  const spread = sim.profile.spansGroups ? [...SPREAD.banks, ...SPREAD.rosters].flat() : [];
+  const spread = sim.profile.has.crossGroup ? [...SPREAD.banks, ...SPREAD.rosters].flat() : [];
   const keys = rng.shuffle([...families.flat(), ...COUNTERS, ...spread]).slice(0, rng.range(0, 12));
   const tags = rng.shuffle(families).map(([key]) => shardOf(key!));
   return {

@@ -27,6 +27,10 @@ const sampleRepeatedly = async (sim: Simulation, rng: Rng): Promise<void> => {
 export const keySamples: Feature = {
   kind: 'workload',
   weight: 0.5,
+  configure(profile) {
+    // A sample has only the keys that were used within half a second.
+    profile.restMs = Math.min(profile.restMs, 100);
+  },
   attach: (sim, rng) => ({ background: () => sampleRepeatedly(sim, rng) }),
   events: { common: ['keys sampled'], rare: ['sample lacked a member'] },
 };

@@ -32,12 +32,13 @@ const dutiesOf = (sim: Simulation, group: GroupId, voters: readonly SimulatedNod
 const checkServes = async (sim: Simulation, group: GroupId, voters: readonly SimulatedNode[], lasting: Lasting) => {
   const caller = sim.newCaller('forwarded');
   const own = keyIn(sim, group, 'lasting');
-  const keys = [own, ...sim.families.flat().filter((key) => groupOf(sim, key) === group)];
+  const unread = new Set([own, ...sim.families.flat().filter((key) => groupOf(sim, key) === group)]);
   await sim.eventually(SERVING_MS, async () => {
     const { reads, writes } = dutiesOf(sim, group, voters, lasting);
-    for (const key of reads ? keys : []) {
+    for (const key of reads ? unread : []) {
       const { kind } = await caller.send({ kind: 'get', key, consistency: 'linearizable' });
       if (kind !== 'value' && kind !== 'absent') return `${key} of group ${group} is unreadable while the faults last`;
+      unread.delete(key);
     }
     if (writes && (await caller.send({ kind: 'put', key: own, value: 'y' })).kind !== 'written') {
       return `Group ${group} takes no write while the faults last`;

@@ -5,7 +5,8 @@ import { FEATURES } from '../features/features.js';
 export const FEATURE_NAMES: readonly string[] = Object.keys(FEATURES);
 /** Every seed that this divides takes its features from {@link coveringSets}. */
 const COVERING_INTERVAL = 3;
-const COVERING_FEATURES = 5;
+/** A set gets no further feature once it has so many. */
+const COVERING_FEATURES = 6;
 /** How many features the other seeds draw, beside those that they need. */
 const DRAWN_FEATURES = [2, 3, 3, 4, 4, 5];
 

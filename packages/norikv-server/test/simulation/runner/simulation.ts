@@ -371,10 +371,14 @@ export class Simulation {
     await each('end');
   }
 
-  /** For a healed cluster: corrects the clocks, and waits until no replica moves. */
+  /** For a healed cluster: corrects the clocks, and waits until all nodes are ready and no replica moves. */
   async calm(): Promise<void> {
     for (const node of this.nodes) node.correctClock();
-    await this.eventually(SETTLING_MS, () => placementProblem(this));
+    const problemOf = ({ nodeId, service, parts }: SimulatedNode): string | undefined => {
+      const { ready, reasons } = service?.status() ?? {};
+      return ready && !parts?.opened.store.storage.isFull ? undefined : `${nodeId} does not recover: ${reasons}`;
+    };
+    await this.eventually(SETTLING_MS, () => placementProblem(this) ?? this.nodes.map(problemOf).find(Boolean));
   }
 
   get history(): HistoryOperation[] {

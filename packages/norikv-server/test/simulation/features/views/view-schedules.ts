@@ -111,7 +111,9 @@ class Stage {
 
   async transact(callback: (run: Run) => Promise<void>): Promise<void> {
     // A schedule makes its interfering writes through the same client.
-    const outside = (run) => this.#caller.client!.outside(() => callback(run));
+    const { client } = this.#caller;
+    // The released SDK lets a callback use its client without that.
+    const outside = (run) => (client.outside ? client.outside(() => callback(run)) : callback(run));
     if (!(await this.sim.transactions!.views!.transact(this.#caller, this.history, outside)))
       throw new Error('A callback transaction fails in a healthy cluster');
   }
@@ -181,7 +183,7 @@ class Stage {
   /** The key's group loses its appends. Its leader keeps its lease, but commits nothing. */
   async loseAppends(key: string, ms: number): Promise<void> {
     const group = groupOf(this.sim, key);
-    const drivers = this.sim.nodes.map(({ parts }) => parts!.opened.log.control(group)!.group);
+    const drivers = this.sim.nodes.flatMap(({ parts }) => parts!.opened.log.control(group)?.group ?? []);
     const { receive } = drivers[0];
     for (const driver of drivers)
       driver.receive = (from, message, ...rest) =>

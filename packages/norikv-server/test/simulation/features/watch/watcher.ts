@@ -184,8 +184,9 @@ export class Watcher {
     if (code === 'COMPACTED') {
       this.#sim.log(`${this.#caller.name} starts over: ${message}`);
       // Only the message tells this from a history that is too short.
-      if (message.includes('rollback')) throw new Error(`The watch of ${this.#caller.name} reports a rollback`);
-      oracle.checkCompacted(isHealed);
+      if (!message.includes('rollback')) oracle.checkCompacted(isHealed);
+      // That upgrade first tries one node alone, and takes it back.
+      else if (!this.#sim.profile.has.fullStopUpgrade) throw new Error(`${this.#caller.name} is told of a rollback`);
       this.#sim.count('watch compacted');
       this.#cursor = undefined;
       this.#initial = true;

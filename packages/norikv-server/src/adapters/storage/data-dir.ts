@@ -144,11 +144,11 @@ export const findDataDir = async (fs: FileSystem, dir: string): Promise<string> 
 
 const ballastOf = (dir: string): string => `${dir}/${STORE_DIR}/ballast`;
 
-/** The lock file needs a block, which a full disk gets from the ballast. */
-const lockDir = async (fs: FileSystem, dir: string): Promise<DirectoryLock> => {
+/** Repeats a step of the start for as long as the ballast can give a full disk more room. */
+const withRoom = async <T>(fs: FileSystem, dir: string, step: () => Promise<T>): Promise<T> => {
   for (;;) {
     try {
-      return await fs.lock(`${dir}/${LOCK_FILE}`);
+      return await step();
     } catch (error) {
       const isFull = error instanceof IoError && error.code === 'IO_NO_SPACE';
       if (!isFull || !(await releaseForStart(baseFileSystem(fs), ballastOf(dir)).catch(() => false))) throw error;
@@ -168,11 +168,13 @@ export const openDataDir = async (options: DataDirOptions): Promise<DataDir> => 
       requireKeyIds(fs, dir, Object.keys(bytes));
     }
     await fs.mkdir(dir, OWNER_ONLY);
-    const lock = await lockDir(fs, dir);
+    const lock = await withRoom(fs, dir, () => fs.lock(`${dir}/${LOCK_FILE}`));
     try {
       let identity = await inspectDataDir(options);
       await syncParents(fs, dir);
-      if (fs.encryption && identity !== undefined) identity = await adoptCurrentKey(options, identity);
+      if (fs.encryption && identity !== undefined) {
+        identity = await withRoom(fs, dir, () => adoptCurrentKey(options, identity!));
+      }
       // A seal, a change of the users and the survey of the keys may change the file at the same time.
       let lastChange: Promise<unknown> = Promise.resolve();
       const replace = (change: Partial<IdentityFields>): Promise<void> => {

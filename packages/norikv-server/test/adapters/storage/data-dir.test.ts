@@ -1,10 +1,11 @@
 import { mkdir, mkdtemp, rm, stat, symlink, writeFile } from 'node:fs/promises';
 import { platform, tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { nodeFileSystem } from 'nori-io';
+import { encryptedFileSystem, nodeFileSystem } from 'nori-io';
 import { MemoryFileSystem } from 'nori-io/memory';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { openDataDir } from '../../../src/adapters/storage/data-dir.js';
+import { idOf, KEY_A, KEY_B } from '../../encryption-keys.js';
 
 test('reopens the directory of an initial member of the largest cluster', async () => {
   const members = Array.from({ length: 1024 }, (_, i) => `n${i}`.padEnd(63, 'x'));
@@ -87,4 +88,17 @@ describe('on a real disk', () => {
       await expect(open(dir), dir).rejects.toMatchObject({ code: 'DATA_DIR_NOT_WRITABLE', message });
     }
   });
+});
+
+test('a start with a new encryption key takes its room from the ballast if the disk is full', async () => {
+  const disk = new MemoryFileSystem({ capacityBytes: 2 ** 30 });
+  const open = (...keys) => openDataDir({ fs: encryptedFileSystem(disk, keys), dir: '/data', nodeId: 'n1', nowMs: 0 });
+  const first = await open(KEY_A);
+  await first.saveIdentity({ clusterId: '0'.repeat(32), phase: 'formed' });
+  const ballast = await disk.open((await first.store()).ballast, 'create');
+  await ballast.write([new Uint8Array(64 * 1024)], 0);
+  await ballast.close();
+  await first.lock.release();
+  disk.capacityBytes -= await disk.freeBytes('/data');
+  expect((await open(KEY_B, KEY_A)).identity.encryptionKeyIds).toContain(idOf(KEY_B));
 });

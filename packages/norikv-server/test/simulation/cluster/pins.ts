@@ -1,4 +1,5 @@
 // Observes what keeps old data on a node at the storage itself, and not through the bookkeeping of snapshots or views.
+import { baseFileSystem } from 'nori-io';
 import { Lsm } from 'nori-lsm';
 import { LsmStorage } from '../../../src/adapters/storage/lsm-storage.js';
 import type { SimulatedNode } from './simulated-node.js';
@@ -12,7 +13,7 @@ Lsm.open = (options) => {
   const opening = openTree(options);
   // The copy of a split is never read.
   if (options.dir.includes('/split/')) return opening;
-  opening.then((tree) => trees.set(options.fs, tree)).catch(() => {});
+  opening.then((tree) => trees.set(baseFileSystem(options.fs), tree)).catch(() => {});
   return opening;
 };
 
@@ -21,7 +22,7 @@ LsmStorage.open = (options, durability) => {
   // The replay of a backup has no tracker.
   if (durability.pin === undefined) return openStorage(options, durability);
   const pins = new Set();
-  expiryPins.set(options.fs, pins);
+  expiryPins.set(baseFileSystem(options.fs), pins);
   const pin = durability.pin.bind(durability);
   durability.pin = (...args) => {
     const release = pin(...args);

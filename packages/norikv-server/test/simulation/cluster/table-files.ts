@@ -1,5 +1,5 @@
 // Lists the tables on a node's disk, and damages one.
-import type { FileSystem } from 'nori-io';
+import { baseFileSystem, type FileSystem } from 'nori-io';
 import { salvageTable } from 'nori-sstable';
 import type { Rng } from 'nori-testkit';
 import { inspectDirectory } from '../../../../nori-lsm/src/manifest/directory.js';
@@ -67,10 +67,17 @@ export const listTables = async (fs: FileSystem): Promise<TableFile[]> => {
 
 /** Damages an intact table. No virtual time passes. */
 export const damageTable = async (disk: FileSystem, path: string, kind: DamageKind, rng: Rng): Promise<void> => {
-  const file = disk.openSync(path, 'write');
-  const size = file.sizeSync();
-  const bytes = new Uint8Array(size);
-  file.readSync(bytes, 0);
+  const read = (fs: FileSystem): Uint8Array => {
+    const file = fs.openSync(path, 'read');
+    const all = new Uint8Array(file.sizeSync());
+    file.readSync(all, 0);
+    file.closeSync();
+    return all;
+  };
+  // An encrypted file has a header, and then one stored byte for each byte of the table.
+  const [bytes, stored] = [read(disk), read(baseFileSystem(disk))];
+  const size = bytes.length;
+  const file = baseFileSystem(disk).openSync(path, 'write');
   const { index, filter, properties, tailStart } = decodeFooter(bytes.subarray(-FOOTER_BYTES), path, size);
   const parts: Partial<Record<DamageKind, BlockHandle | undefined>> = {
     'data flipped': { offset: 0, size: tailStart },
@@ -81,8 +88,8 @@ export const damageTable = async (disk: FileSystem, path: string, kind: DamageKi
   };
   const part = parts[kind];
   if (part !== undefined) {
-    const at = part.offset + rng.int(part.size);
-    file.writeSync(Uint8Array.of(bytes[at]! ^ (1 << rng.int(8))), at);
+    const at = stored.length - size + part.offset + rng.int(part.size);
+    file.writeSync(Uint8Array.of(stored[at]! ^ (1 << rng.int(8))), at);
   } else if (kind === 'table truncated') await file.truncate(rng.int(size));
   else await disk.unlink(path);
   file.datasyncSync();

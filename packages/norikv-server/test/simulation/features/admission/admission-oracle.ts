@@ -6,6 +6,7 @@ import type { Http2Link } from '../../../../src/adapters/net/client-links.js';
 import { WINDOW_BYTES_MAX } from '../../../../src/adapters/rpc/stream-windows.js';
 import type { Account } from '../../../../src/core/admission/account.js';
 import type { Admission } from '../../../../src/core/admission/admission.js';
+import { operationsOf } from '../../../../src/core/admission/admitted-reads.js';
 import { LIGHT } from '../../../../src/domain/memory-limits.js';
 import type { SimulatedNode } from '../../cluster/simulated-node.js';
 import type { Simulation } from '../../runner/simulation.js';
@@ -89,8 +90,11 @@ export class AdmissionOracle {
         budgets[name].ceiling + LIMITS.scanPageBytesMax + lightBytes,
       );
     }
+    // The largest claim of operations is a step of a range delete.
+    const { scans, rangeDeletes } = this.#sim.profile.has;
+    const claim = scans || rangeDeletes ? operationsOf({ deleteRange: { step: new Uint8Array(0) } }) : 0;
     for (const name of ['operations', 'waiters'] as const) {
-      check(name, budgets[name].used, budgets[name].ceiling + (streams.size + 1) * LIGHT.operations);
+      check(name, budgets[name].used, budgets[name].ceiling + claim + (streams.size + 1) * LIGHT.operations);
     }
     for (const name of ['requests', 'operations', 'responses'] as const) {
       if (budgets[name].waiting.size > 0) this.#sim.count(`waited for ${name}`);

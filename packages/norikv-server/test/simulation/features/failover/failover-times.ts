@@ -2,11 +2,11 @@
 
 import type { Rng } from 'nori-testkit';
 import { META_GROUP } from '../../../../src/domain/cluster/groups.js';
-import { dataGroups, placementProblem, raftStatus } from '../../cluster/replicas.js';
+import { dataGroups, raftStatus } from '../../cluster/replicas.js';
 import type { SimulatedNode } from '../../cluster/simulated-node.js';
 import type { Simulation } from '../../runner/simulation.js';
 import type { Feature } from '../feature.js';
-import { writeAll } from './impaired-nodes.js';
+import { recovered, writeAll } from './impaired-nodes.js';
 
 /** The longest times until every group has acknowledged a write. */
 const GAPS_MS = { 'a crash': 300, 'a crash when idle': 520, 'a freeze': 1200 } as const;
@@ -24,7 +24,7 @@ const terms = (sim: Simulation): string =>
 
 const settle = async (sim: Simulation): Promise<void> => {
   await writeAll(sim, sim.nodes[0]!, false);
-  await sim.eventually(120_000, () => placementProblem(sim));
+  await recovered(sim);
   // Until the leaderships have returned to their preferred nodes.
   for (let before = ''; before !== terms(sim);) {
     before = terms(sim);

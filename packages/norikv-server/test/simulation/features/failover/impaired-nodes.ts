@@ -38,7 +38,7 @@ const expectOnlyImpaired = (sim: Simulation, faulty: readonly SimulatedNode[]): 
   if (other !== undefined) throw new Error(`${other.nodeId} is impaired without a fault of its own`);
 };
 
-const recovered = (sim: Simulation): Promise<void> =>
+export const recovered = (sim: Simulation): Promise<void> =>
   sim.eventually(
     RECOVERY_MS,
     () => placementProblem(sim) ?? (sim.nodes.some(isImpaired) ? 'A node stays impaired' : undefined),

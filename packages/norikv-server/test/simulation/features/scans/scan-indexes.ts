@@ -34,7 +34,7 @@ const keyFilesDamaged = async (sim: Simulation, rng: Rng): Promise<void> => {
   for (const path of files[nodes.indexOf(node)]?.keys() ?? []) {
     if (rng.chance(0.2)) continue;
     const fault = SCAN_INDEX_FAULTS[turn++ % SCAN_INDEX_FAULTS.length]!;
-    if (!(await damageScanIndex(node.files, path, fault, others, rng))) continue;
+    if (!(await damageScanIndex(node.disk, path, fault, others, rng))) continue;
     sim.log(`${path} of ${node.nodeId} is ${fault}`);
     sim.count(`scan index ${fault}`);
     if (!node.isUp) sim.count('scan index damaged while down');

@@ -6,7 +6,7 @@ import { NodeError } from '../../../../src/domain/node-error.js';
 import { PEER_METHOD } from '../../../../src/ports/peer-calls.js';
 import type { Caller } from '../../clients/caller.js';
 import type { TextTxn } from '../../clients/txn-requests.js';
-import { dataGroups, groupOf, historyKeyIn, keyIn } from '../../cluster/replicas.js';
+import { dataGroups, groupOf, historyKeyIn, keyIn, plannedNodes } from '../../cluster/replicas.js';
 import type { SimulatedNode } from '../../cluster/simulated-node.js';
 import type { Simulation } from '../../runner/simulation.js';
 import { atLeast, type Feature } from '../feature.js';
@@ -173,7 +173,8 @@ class Stage {
 
   /** Returns the successor. */
   async transferLeader(key: string): Promise<SimulatedNode> {
-    const successor = this.rng.pick(this.sim.nodes.filter((node) => node !== this.leaderOf(key)));
+    const replicas = plannedNodes(this.sim, groupOf(this.sim, key));
+    const successor = this.rng.pick(replicas.filter((node) => node !== this.leaderOf(key)));
     const replicaOn = (node: SimulatedNode) => node.parts!.opened.log.control(groupOf(this.sim, key))!.group;
     replicaOn(this.leaderOf(key)).transferLeader(replicaOn(successor).replicaId);
     await this.sim.pause(30);

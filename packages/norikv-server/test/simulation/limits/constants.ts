@@ -37,6 +37,8 @@ export const CONSTANT_PATCHES: readonly Patch[] = [
     ),
   ),
   patch('core/expiry/expiries', 'limitsOf(deps).dueKeyBytes', '8192'),
+  // A scan's snapshot whose close was lost stays for an hour. The oracle of pins waits for two minutes.
+  patch('core/snapshots/held-cuts', 'BLOCKED_MS = 3_600_000', 'BLOCKED_MS = 90_000'),
   // No simulated index outgrows its group's keys.
   patch(INDEX, '2 * keyBytes', '0'),
   // A slice takes no virtual time, and writes must meet the open cursors.

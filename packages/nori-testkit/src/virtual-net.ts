@@ -114,6 +114,7 @@ class VirtualSocket extends Duplex {
       this.once('connect', () => this.#send(bytes, done));
       return;
     }
+    this.#net.onSend?.(bytes);
     if (this.#isHttp2) this.#net.noteHttp2Traffic();
     if (this.isDialer && this.bytesWritten === 0) this.#peerLane = LANES[bytes[LANE_AT]!];
     const loss = this.#net.lossOf(this.process.name, this.remoteAddress);
@@ -229,6 +230,8 @@ export class VirtualNet {
   /** By address. */
   readonly servers = new Map<string, VirtualServer>();
   readonly sockets = new Set<VirtualSocket>();
+  /** Sees the bytes of each write to a socket. */
+  onSend: ((bytes: Uint8Array) => void) | undefined;
   readonly #blocked = new Map<string, 'refused' | 'dropped'>();
   readonly #losses = new Map<string, Loss>();
   #connections = 0;

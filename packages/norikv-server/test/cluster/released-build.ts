@@ -72,6 +72,7 @@ const SIMULATED = {
   'norikv-server/src/core/state-machine/group-state-machine.ts': 'GroupStateMachine',
   'norikv-server/src/wiring/listeners.ts': 'createAccess',
   'nori-raft/src/tcp-transport.ts': 'TcpTransport',
+  'norikv-protocol/src/key-hash.ts': 'loadKeyHasher',
 };
 /** The same of its client, which is bundled apart, with timers in virtual time. */
 const SIMULATED_CLIENT = {
@@ -79,6 +80,7 @@ const SIMULATED_CLIENT = {
   'norikv-client/src/index.ts': 'NoriClient',
   'norikv-client/src/options.ts': 'resolveOptions',
   'nori-observe/src/time.ts': 'useClock',
+  'norikv-protocol/src/key-hash.ts': 'loadKeyHasher',
 };
 
 /** @returns the module of the base release that exports {@link SIMULATED} */

@@ -40,7 +40,10 @@ Object.defineProperty(NodeError, Symbol.hasInstance, {
 export const loadReleased = async (file: string): Promise<void> => {
   if (BUILDS.released !== undefined) return;
   const url = pathToFileURL(file);
-  const released = { ...(await import(url.href)), ...(await import(new URL('simulated-client.js', url).href)) };
+  const modules = [await import(url.href), await import(new URL('simulated-client.js', url).href)];
+  // Compiling WebAssembly takes real time, in which a run's virtual time would go on.
+  for (const { loadKeyHasher } of modules) await loadKeyHasher();
+  const released = Object.assign({}, ...modules);
   recordAppliesOf(released.GroupStateMachine);
   BUILDS.released = released;
 };

@@ -1,9 +1,4 @@
 // Bundles the simulation, with a mutant's patches if there are any, and runs seeds in worker threads.
-import { once } from 'node:events';
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
-import { Worker } from 'node:worker_threads';
 import { buildSimulator, type Patch } from '../../../../nori-raft/test/mutants/build.js';
 import { BASE, buildReleasedNode, hasReleased } from '../../cluster/released-build.js';
 import { AGEING_PATCHES } from '../limits/ageing-patches.js';
@@ -12,7 +7,9 @@ import { sizePatches } from '../limits/scaled-sizes.js';
 import { TABLE_OPTIONS_PATCH } from '../limits/table-options.js';
 import { patch } from '../mutants/mutant.js';
 import type { Run } from './plan.js';
+import { type Repeats, runChecked } from './repeat.js';
 import type { SeedJob, SeedResult } from './seeds-worker.js';
+import { ThreadPool } from './thread-pool.js';
 
 /** A history has only four keys, which would always fit into one page of a view. */
 const SHORT_VIEW_PAGES = patch(
@@ -33,38 +30,16 @@ export const simulationPatches = (): Patch[] => [
   SHORT_VIEW_PAGES,
 ];
 
-/** One bundle, with a thread for each concurrent run. Threads are reused, because their first seed is twice as slow. */
-export class SeedRunner {
-  readonly #dir = mkdtempSync(join(tmpdir(), 'norikv-world-'));
-  readonly #bundle = join(this.#dir, 'world.mjs');
-  readonly #threads: Worker[] = [];
-  readonly #idle: Worker[] = [];
-  readonly #built: Promise<void>;
+/** Runs seeds in the threads of one bundle. */
+export class SeedRunner extends ThreadPool<SeedJob, SeedResult> {
   readonly #released = hasReleased(BASE.commit) ? buildReleasedNode() : undefined;
 
-  constructor(patches: readonly Patch[]) {
-    this.#built = buildSimulator(this.#bundle, patches, 'world');
+  constructor(patches: readonly Patch[], timeoutMs?: number) {
+    super((bundle) => buildSimulator(bundle, patches, 'world'), timeoutMs);
   }
 
-  async run(job: SeedJob): Promise<SeedResult> {
-    await this.#built;
-    const released = await this.#released;
-    const thread = this.#idle.pop() ?? this.#startThread();
-    thread.postMessage({ ...job, released });
-    const [result] = await once(thread, 'message');
-    this.#idle.push(thread);
-    return result;
-  }
-
-  #startThread(): Worker {
-    const thread = new Worker(this.#bundle, { resourceLimits: { maxYoungGenerationSizeMb: 96 } });
-    this.#threads.push(thread);
-    return thread;
-  }
-
-  async close(): Promise<void> {
-    await Promise.allSettled([this.#built, ...this.#threads.map((thread) => thread.terminate())]);
-    rmSync(this.#dir, { recursive: true, force: true });
+  override async run(job: SeedJob, earlier?: SeedResult): Promise<SeedResult> {
+    return super.run({ ...job, released: await this.#released }, earlier);
   }
 }
 
@@ -74,20 +49,23 @@ export interface SeedRun extends Omit<SeedJob, keyof Run> {
   readonly workers?: number;
   /** Default: all workers stop after the first failing seed. */
   readonly keepsGoing?: boolean;
+  /** Which seeds run twice. Default: none. */
+  readonly repeats?: Repeats;
   readonly onResult?: (result: SeedResult) => void;
 }
 
 /** Resolves with the results in the order of their seeds. */
 export const runSeedsOn = async (
   runner: SeedRunner,
-  { runs, workers = 1, keepsGoing = false, onResult, ...job }: SeedRun,
+  { runs, workers = 1, keepsGoing = false, repeats, onResult, ...job }: SeedRun,
 ): Promise<SeedResult[]> => {
   const results: SeedResult[] = [];
   // Seeds differ widely in cost, so each worker takes the next one when it is free.
   const left = [...runs];
   const work = async (): Promise<void> => {
     while (left.length > 0) {
-      const result = await runner.run({ ...job, ...left.shift()! });
+      const next = { ...job, ...left.shift()! };
+      const result = await (repeats === undefined ? runner.run(next) : runChecked(runner, next, repeats));
       if (result.violation !== undefined && !keepsGoing) left.length = 0;
       results.push(result);
       onResult?.(result);

@@ -31,14 +31,22 @@ const smaller = function* (plan: Plan): Generator<Plan> {
   if (plan.forMs > 2000) yield { ...plan, forMs: plan.forMs / 2 };
 };
 
-/** @param fails runs a plan and returns whether it fails */
-export const shrink = async (plan: Plan, fails: (plan: Plan) => Promise<boolean>): Promise<Plan> => {
+/**
+ * @param fails runs a plan and returns whether it fails
+ * @param limitMs no run starts after this time
+ */
+export const shrink = async (
+  plan: Plan,
+  fails: (plan: Plan) => Promise<boolean>,
+  limitMs = Number.POSITIVE_INFINITY,
+): Promise<Plan> => {
+  const untilMs = performance.now() + limitMs;
   let tries = 0;
   let least = plan;
   for (let isSmaller = true; isSmaller;) {
     isSmaller = false;
     for (const candidate of smaller(least)) {
-      if (++tries > TRIES_MAX) return least;
+      if (++tries > TRIES_MAX || performance.now() >= untilMs) return least;
       if (!(await fails(candidate))) continue;
       least = candidate;
       isSmaller = true;

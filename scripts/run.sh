@@ -36,6 +36,7 @@ case "$task" in
     if [ -z "${TURBO_HASH:-}" ]; then build --no-declarations; fi
     NORI_TEST_FOLDER="packages/$folder/" NORI_TIERS=static,unit,integration,e2e exec vitest run "$@"
     ;;
+  hunt) exec node scripts/test/hunt.mjs "$@" ;;
   soak)
     build --no-declarations
     exec node scripts/test/soak.mjs "$@"

@@ -10,7 +10,7 @@ on:
   workflow_dispatch:
     inputs:
       release:
-        description: Run the release tests and the soak
+        description: Run the release tests, the soak and the hunt
         type: boolean
         default: false
 
@@ -65,6 +65,39 @@ jobs:
           sh scripts/test/etcd-testdata.sh "$RUNNER_TEMP/etcd-raft-testdata"
           echo "NORI_ETCD_TESTDATA=$RUNNER_TEMP/etcd-raft-testdata" >>"$GITHUB_ENV"
       - run: .ci/run ${{ matrix.suite }}
+
+  # Fresh seeds of the simulations. Each night replays the failures of the nights before.
+  hunt:
+    if: github.event_name == 'schedule' || inputs.release
+    runs-on: ubuntu-24.04
+    timeout-minutes: 100
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          # Upgrades build the released commit.
+          fetch-depth: 0
+          persist-credentials: false
+      - uses: actions/setup-node@v5
+        with:
+          node-version: "26"
+          package-manager-cache: false
+      - uses: actions/cache/restore@v4
+        with:
+          path: hunt-failures
+          key: hunt-${{ github.run_id }}-${{ github.run_attempt }}
+          restore-keys: hunt-
+      - run: npm run hunt -- --minutes 60 --failures hunt-failures
+      # A cache cannot change, so each run saves a new one.
+      - uses: actions/cache/save@v4
+        if: always()
+        with:
+          path: hunt-failures
+          key: hunt-${{ github.run_id }}-${{ github.run_attempt }}
+      - uses: actions/upload-artifact@v4
+        if: failure()
+        with:
+          name: hunt-failures
+          path: hunt-failures
 
   # The checks that the release run repeats under Wine.
   platforms:

@@ -9,8 +9,6 @@
 //     injects faults into clusters of real nodes (packages/norikv-server/test/cluster), until the first failure
 //   npm run soak -- --quiet --hours N [--nodes 1,3]
 //     keeps real nodes under a light load, and fails if their memory, descriptors or disk space leak
-//   npm run soak -- --simulations N
-//     runs N seeds of the cluster, multi-Raft and Raft core simulations
 import { spawnSync } from 'node:child_process';
 import { randomInt } from 'node:crypto';
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
@@ -19,8 +17,7 @@ import { parseArgs } from 'node:util';
 const USAGE = `usage: npm run soak -- [WORD…] [--seed S]
        npm run soak -- --failed
        npm run soak -- --hours N [--nodes 3,5] [--groups 1] [--replicas 5] [--faults identity] [--seed S]
-       npm run soak -- --quiet --hours N [--nodes 1,3] [--seed S]
-       npm run soak -- --simulations N [--seed S]`;
+       npm run soak -- --quiet --hours N [--nodes 1,3] [--seed S]`;
 const COUNT = /^[1-9]\d*$/;
 
 const SEED_FILE = '.reports/soak-seed';
@@ -31,7 +28,7 @@ const wrong = (text) => {
 };
 
 const read = () => {
-  const strings = ['hours', 'nodes', 'groups', 'replicas', 'seed', 'faults', 'simulations'];
+  const strings = ['hours', 'nodes', 'groups', 'replicas', 'seed', 'faults'];
   const options = Object.fromEntries(strings.map((name) => [name, { type: 'string' }]));
   try {
     const flags = { failed: { type: 'boolean' }, quiet: { type: 'boolean' } };
@@ -48,10 +45,8 @@ const fileOf = (name) => {
   return files.find((file) => existsSync(file)) ?? wrong(`there is no test ${name}`);
 };
 
-/** One run of vitest. */
-const step = (env, ...tests) => ({ env, files: tests.map(fileOf) });
-
-const faultSteps = ({ hours, quiet, replicas, nodes = quiet ? '1,3' : (replicas ?? '3,5'), groups, faults }) => {
+/** The variables and the file of a run of vitest. */
+const faultRun = ({ hours, quiet, replicas, nodes = quiet ? '1,3' : (replicas ?? '3,5'), groups, faults }) => {
   if (replicas !== undefined && replicas !== '5') wrong('--replicas must be 5, or be left out for three');
   if (!(Number(hours) > 0)) wrong('--hours must be a number above 0');
   if (!/^[1-9]\d?(,[1-9]\d?)*$/.test(nodes)) wrong('--nodes must be numbers of nodes, such as 5 or 3,5');
@@ -60,7 +55,7 @@ const faultSteps = ({ hours, quiet, replicas, nodes = quiet ? '1,3' : (replicas 
   if (quiet && (groups ?? replicas ?? faults) !== undefined) {
     wrong('--quiet uses default settings, without --groups, --replicas or --faults');
   }
-  if (quiet) return [step(env, 'norikv-server/cluster/leaks/quiet')];
+  if (quiet) return { env, file: fileOf('norikv-server/cluster/leaks/quiet') };
   if (groups !== undefined && groups !== 'auto' && !COUNT.test(groups)) {
     wrong('--groups must be a number of Raft groups, such as 1, or auto');
   }
@@ -69,28 +64,16 @@ const faultSteps = ({ hours, quiet, replicas, nodes = quiet ? '1,3' : (replicas 
   if (replicas !== undefined) env.NORI_SOAK_REPLICAS = replicas;
   if (groups !== undefined) env.NORI_SOAK_GROUPS = groups;
   if (faults !== undefined) env.NORI_SOAK_FAULTS = faults;
-  return [step(env, 'norikv-server/cluster/nemesis')];
-};
-
-const simulationSteps = (seeds) => {
-  if (!COUNT.test(seeds)) wrong('--simulations must be a number of seeds, such as 2000');
-  const raft = ['nori-raft/multi-simulation', 'nori-raft/simulation', 'nori-raft/simulation-2'];
-  return [
-    step({ NORI_SEEDS: seeds, NORI_SEED_FROM: first }, ...raft),
-    step({ NORI_SEEDS: seeds, NORI_FIRST_SEED: first }, 'nori-raft/node/simulation'),
-    step({ NORI_WORLD_SEEDS: seeds, NORI_SEED: first }, 'norikv-server/simulation/seeds'),
-  ];
+  return { env, file: fileOf('norikv-server/cluster/nemesis') };
 };
 
 const { values, positionals: words } = read();
-const { seed, simulations, failed: isRerun, ...faultOptions } = values;
+const { seed, failed: isRerun, ...faultOptions } = values;
 if (isRerun && process.argv.length > 3) wrong('--failed takes no other arguments');
 if (isRerun && !existsSync(SEED_FILE)) wrong('--failed resumes a soak, but none has run in this clone');
 if (seed !== undefined && !/^\d{1,15}$/.test(seed)) wrong('--seed must be a whole number');
 const first = Number(isRerun ? readFileSync(SEED_FILE, 'utf8') : (seed ?? randomInt(1, 2 ** 32)));
-const steps = simulations === undefined ? [] : simulationSteps(simulations);
-if (Object.keys(faultOptions).length > 0) steps.push(...faultSteps(faultOptions));
-if (steps.length === 0) {
+if (Object.keys(faultOptions).length === 0) {
   if (words.length === 0) {
     mkdirSync('.reports', { recursive: true });
     writeFileSync(SEED_FILE, String(first));
@@ -103,14 +86,10 @@ if (steps.length === 0) {
 }
 if (words.length > 0) wrong(`${words[0]} would select files, but these options run their own`);
 
-// Every step runs even if one fails, so that a long run reports everything.
-const failed = [];
-for (const { env: own, files } of steps) {
-  const env = { NORI_FIRST_SEED: first, ...own };
-  const command = [...Object.entries(env).map((each) => each.join('=')), 'npx vitest run', ...files].join(' ');
-  console.log(`soak  ${command}`);
-  const run = spawnSync('vitest', ['run', ...files], { stdio: 'inherit', env: { ...process.env, ...env } });
-  if (run.status !== 0) failed.push(command);
-}
-for (const command of failed) console.error(`soak  FAILED: ${command}`);
-process.exitCode = failed.length > 0 ? 1 : 0;
+const { env: own, file } = faultRun(faultOptions);
+const env = { NORI_FIRST_SEED: first, ...own };
+const command = [...Object.entries(env).map((each) => each.join('=')), 'npx vitest run', file].join(' ');
+console.log(`soak  ${command}`);
+const { status } = spawnSync('vitest', ['run', file], { stdio: 'inherit', env: { ...process.env, ...env } });
+if (status !== 0) console.error(`soak  FAILED: ${command}`);
+process.exitCode = status === 0 ? 0 : 1;

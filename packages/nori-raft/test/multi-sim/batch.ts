@@ -77,19 +77,11 @@ function integer(name: string, or: number): number {
   return text === undefined || text === '' ? or : Number(text);
 }
 
-/**
- * `NORI_SEED=n` runs one seed. `NORI_SEEDS` and `NORI_SEED_FROM` select a range. `NORI_SOAK_MS` runs random seeds for
- * that long.
- */
+/** `NORI_SEED=n` runs one seed. `NORI_SEEDS` and `NORI_SEED_FROM` select a range. */
 export function testMultiSeeds(): void {
   if (process.env.NORI_SEED !== undefined) {
     const seed = seedFromEnv();
     test(`seed ${seed}`, { timeout: TIMEOUT_MS }, () => mustPass(seed));
-    return;
-  }
-  const soakMs = integer('NORI_SOAK_MS', 0);
-  if (soakMs > 0) {
-    test(`seeds for ${soakMs} ms`, { timeout: soakMs + TIMEOUT_MS }, () => soak(soakMs));
     return;
   }
   const from = integer('NORI_SEED_FROM', 0);
@@ -116,12 +108,4 @@ export function testMultiSeeds(): void {
     expect(again.traceHash).toBe(results[0]?.traceHash);
     expect(again.stats).toEqual(results[0]?.stats);
   });
-}
-
-async function soak(soakMs: number): Promise<void> {
-  const endAtMs = performance.now() + soakMs;
-  const first = Math.floor(Math.random() * 2 ** 40);
-  let seed = first;
-  while (performance.now() < endAtMs) await mustPass(seed++);
-  process.stdout.write(`${seed - first} seeds of many groups from ${first} on\n`);
 }

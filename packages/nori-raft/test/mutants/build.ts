@@ -43,13 +43,14 @@ const patching = (patches: readonly Patch[], applied: Set<string>, simulator?: S
   },
 });
 
-/** The simulation to run: the core, MultiRaft over its real log, or whole nodes with clients. */
-export type Simulator = 'core' | 'multi' | 'world';
+/** The simulation to run: the core, MultiRaft over its real log, whole nodes with clients, or any library's. */
+export type Simulator = 'core' | 'multi' | 'world' | 'libraries';
 
 const WORKERS: Readonly<Record<Simulator, string>> = {
   core: 'seeds-worker.ts',
   multi: 'multi-seeds-worker.ts',
   world: '../../../norikv-server/test/simulation/runner/seeds-worker.ts',
+  libraries: '../../../norikv-server/test/simulation/hunt/libraries-worker.ts',
 };
 
 /** The timers of the cluster simulation's client. */

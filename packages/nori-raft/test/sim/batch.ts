@@ -71,17 +71,12 @@ function integer(name: string, or: number): number {
 
 /**
  * Defines the tests of one of `parts` files, which share the seeds to run in parallel. `NORI_SEED=n` runs one seed.
- * `NORI_SEEDS` and `NORI_SEED_FROM` select a range. `NORI_SOAK_MS` runs random seeds for that long.
+ * `NORI_SEEDS` and `NORI_SEED_FROM` select a range.
  */
 export function testSeeds(part: number, parts: number): void {
   if (process.env.NORI_SEED !== undefined) {
     const seed = seedFromEnv();
     if (seed % parts === part) test(`seed ${seed}`, { timeout: TIMEOUT_MS }, () => void mustPass(seed));
-    return;
-  }
-  const soakMs = integer('NORI_SOAK_MS', 0);
-  if (soakMs > 0) {
-    test(`seeds for ${soakMs} ms`, { timeout: soakMs + TIMEOUT_MS }, () => soak(soakMs));
     return;
   }
   const from = integer('NORI_SEED_FROM', seedFromEnv());
@@ -101,12 +96,4 @@ export function testSeeds(part: number, parts: number): void {
     if (totals.seeds < mine) throw new Error('Some seeds failed.');
     expectCoverage(totals);
   });
-}
-
-function soak(soakMs: number): void {
-  const endAtMs = performance.now() + soakMs;
-  const first = Math.floor(Math.random() * 2 ** 40);
-  let seed = first;
-  while (performance.now() < endAtMs) mustPass(seed++);
-  process.stdout.write(`${seed - first} seeds from ${first} on\n`);
 }

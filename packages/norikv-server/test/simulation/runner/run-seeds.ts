@@ -32,14 +32,14 @@ export const simulationPatches = (): Patch[] => [
 
 /** Runs seeds in the threads of one bundle. */
 export class SeedRunner extends ThreadPool<SeedJob, SeedResult> {
-  readonly #released = hasReleased(BASE.commit) ? buildReleasedNode() : undefined;
+  readonly released = hasReleased(BASE.commit) ? buildReleasedNode() : undefined;
 
   constructor(patches: readonly Patch[], timeoutMs?: number) {
     super((bundle) => buildSimulator(bundle, patches, 'world'), timeoutMs);
   }
 
   override async run(job: SeedJob, earlier?: SeedResult): Promise<SeedResult> {
-    return super.run({ ...job, released: await this.#released }, earlier);
+    return super.run({ ...job, released: await this.released }, earlier);
   }
 }
 

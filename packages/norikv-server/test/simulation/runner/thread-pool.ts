@@ -5,6 +5,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Worker } from 'node:worker_threads';
 
+export type Runner<Job, Result extends object> = Pick<ThreadPool<Job, Result>, 'run'>;
+
 export class ThreadPool<Job, Result extends object> {
   readonly built: Promise<void>;
   readonly #dir = mkdtempSync(join(tmpdir(), 'norikv-world-'));

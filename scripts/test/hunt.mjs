@@ -12,9 +12,10 @@ registerHooks({
     return next(existsSync(source) ? source.href : specifier, context);
   },
   load(url, context, next) {
-    if (!url.endsWith('.ts')) return next(url, context);
-    // Node.js could only strip the types, and the sources also have enums.
-    const { code } = transformSync(readFileSync(new URL(url), 'utf8'), { loader: 'ts', format: 'esm' });
+    const loader = /\.(ts|json)$/.exec(url)?.[1];
+    if (loader === undefined || url.includes('/node_modules/')) return next(url, context);
+    // Node.js could only strip the types. The sources also have enums, and import names from JSON.
+    const { code } = transformSync(readFileSync(new URL(url), 'utf8'), { loader, format: 'esm' });
     return { format: 'module', source: code, shortCircuit: true };
   },
 });

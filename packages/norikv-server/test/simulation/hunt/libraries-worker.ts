@@ -30,5 +30,7 @@ const SIMULATIONS: Readonly<Record<Library, (seed: number) => Promise<LibraryRes
 
 // An error ends the thread, and with it whatever the failed run has left.
 parentPort!.on('message', async ({ library, seed }: LibraryJob) => {
-  parentPort!.postMessage(await SIMULATIONS[library](seed));
+  const result = await SIMULATIONS[library](seed);
+  // An unhandled rejection of this seed comes first.
+  setImmediate(() => parentPort!.postMessage(result));
 });

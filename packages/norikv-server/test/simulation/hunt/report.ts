@@ -54,7 +54,7 @@ export const describeCoverage = (runs: readonly ClusterRun[]): string[] => {
   const unreached = Object.entries(FEATURES).flatMap(([name, { events: { common = [], rare = [] } = {} }]) => {
     const own = runs.filter(({ features }) => features.includes(name)).length;
     const events = [...common, ...rare].filter((event) => total[event] === undefined);
-    return own > 0 && events.length > 0 ? `  ${name} (${own} runs): ${events.join(', ')}` : [];
+    return own > 0 && events.length > 0 ? `  ${name} (runs: ${own}): ${events.join(', ')}` : [];
   });
   const unused = FEATURE_NAMES.filter((name) => !runs.some(({ features }) => features.includes(name)));
   return [

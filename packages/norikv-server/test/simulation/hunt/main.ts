@@ -79,8 +79,12 @@ const replayOne = async (runners: Runners, failure: Failure): Promise<boolean> =
 
 const huntAll = async (runners: Runners, options: ReturnType<typeof readOptions>): Promise<boolean> => {
   const stop = new AbortController();
-  // The first signal lets the current runs end, and prints the report.
-  for (const name of ['SIGINT', 'SIGTERM']) process.once(name, () => stop.abort());
+  // A signal lets the current runs end, and prints the report. npm passes on a copy at once, but a later one kills.
+  const onSignal = (name: NodeJS.Signals): void => {
+    stop.abort();
+    setTimeout(() => process.off(name, onSignal), 1000).unref();
+  };
+  for (const name of ['SIGINT', 'SIGTERM']) process.on(name, onSignal);
   setTimeout(() => stop.abort(), options.minutes * 60_000).unref();
   const git = ['describe', '--always', '--dirty', '--abbrev=12', '--exclude=*'];
   const commit = spawnSync('git', git, { encoding: 'utf8' }).stdout.trim();

@@ -6,13 +6,13 @@ const PROPOSE = 'const write: DecideProposal = {';
 export const CROSS_GROUP_MUTANTS: readonly WorldMutant[] = [
   mutant(
     'decided-in-any-term',
-    'crossGroup: spread stepInterrupted',
+    'crossGroup: spread decisionsDelayed',
     'A decision counts in a later term, in which its participants have already been told to abort (rule 18).',
     patch('core/state-machine/group-state-machine', 'step.attempt.term !== entry.term', 'false'),
   ),
   mutant(
     'aborted-after-proposing',
-    'crossGroup,watches: spread stepsDelayed',
+    'crossGroup: spread stepsDelayed restMs=100',
     'The coordinator aborts when its proposed decision takes too long (rule 18).',
     patch('core/txn/coordinator', PROPOSE, `clock.setTimer(200, () => this.#abort(attempt)); ${PROPOSE}`),
   ),
@@ -24,7 +24,7 @@ export const CROSS_GROUP_MUTANTS: readonly WorldMutant[] = [
   ),
   mutant(
     'failure-not-logged',
-    'crossGroup,watches: spread stepsDelayed',
+    'crossGroup: spread stepsDelayed restMs=100',
     'The home stores no outcome for a rejected decision, so a copy of the request can still commit (rule 18).',
     patch(
       'core/state-machine/group-state-machine',
@@ -34,13 +34,13 @@ export const CROSS_GROUP_MUTANTS: readonly WorldMutant[] = [
   ),
   mutant(
     'get-ignores-locks',
-    'crossGroup,watches: spread stepsDelayed',
+    'crossGroup: spread stepsDelayed restMs=100',
     'A get returns a locked key (rule 18).',
     patch('core/store/read-path', 'return this.#tableOf(group)?.isLocked(key) === true;', 'return false;'),
   ),
   mutant(
     'write-ignores-locks',
-    'crossGroup,watches: spread stepsDelayed',
+    'crossGroup: spread stepsDelayed restMs=100',
     'A put or delete is applied to a locked key (rule 18).',
     patch(
       'core/state-machine/group-state-machine',
@@ -50,19 +50,19 @@ export const CROSS_GROUP_MUTANTS: readonly WorldMutant[] = [
   ),
   mutant(
     'txn-read-ignores-locks',
-    'crossGroup,watches: spread stepsDelayed',
+    'crossGroup: spread stepsDelayed restMs=100',
     'A transaction without writes reads locked keys of its home (rule 18).',
     patch('core/store/txn-read-path', 'this.#deps.tableOf(group)?.hasLocks !== true', 'true'),
   ),
   mutant(
     'scan-ignores-locks',
-    'crossGroup,watches: spread stepsDelayed',
+    'crossGroup: spread stepsDelayed restMs=100',
     'A scan does not wait for prepared transactions (rule 18).',
     patch('core/scan/scan-locks', 'if (this.#locked === undefined) return;', 'return;'),
   ),
   mutant(
     'locked-key-expires',
-    'crossGroup,watches: spread stepsDelayed',
+    'crossGroup,expiries: spread stepsDelayed',
     'A locked key gets its expiry event, although its transaction may renew it (rule 18).',
     patch(
       'core/state-machine/entry-expiries',
@@ -72,19 +72,19 @@ export const CROSS_GROUP_MUTANTS: readonly WorldMutant[] = [
   ),
   mutant(
     'write-ignores-shared-locks',
-    'crossGroup,watches: spread stepsDelayed',
+    'crossGroup: spread stepsDelayed restMs=100',
     'A request writes a key that prepared parts have checked or read (rule 18).',
     patch('core/state-machine/group-state-machine', 'if (table.isShared(key)) return true;', '{}'),
   ),
   mutant(
     'shared-lock-ignores-the-expiry',
-    'crossGroup,watches: spread stepsDelayed',
+    'crossGroup,expiries: spread stepsDelayed',
     'A key expires under shared locks, although their lockers may still commit (rule 18).',
     patch('core/state-machine/group-state-machine', 'if (hasLocks) this.txns.advanceTo(timeMs);', ''),
   ),
   mutant(
     'restore-drops-prepared',
-    'crossGroup,backups',
+    'crossGroup,backups: stepsDelayed',
     'A restore aborts a prepared part whose home has committed (rule 18).',
     patch(
       'backup/restore/prepared-txns',

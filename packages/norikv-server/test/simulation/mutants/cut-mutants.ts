@@ -3,7 +3,8 @@
 import { mutant, patch, type WorldMutant } from './mutant.js';
 
 const freezes = (find: string, replace: string) => patch('core/snapshots/commit-freezes', find, replace);
-const cutMutant = (id: string, what: string, ...patches) => mutant(id, 'viewSchedules: spread', what, ...patches);
+const cutMutant = (id: string, what: string, ...patches) =>
+  mutant(id, 'viewSchedules: spread hosts=3', what, ...patches);
 
 const FREEZE = 'history.holdCommits(groups, onDelay)';
 const CONFIRMATION = 'history.commitIndex(group) === index';
@@ -77,7 +78,7 @@ export const CUT_MUTANTS: readonly WorldMutant[] = [
       'A deposed leader confirms the cut of a snapshot (rule 20).',
       freezes('participant.withoutNewerLeader(unchanged, consistency)', 'unchanged'),
     ),
-    search: 'viewSchedules: gather',
+    search: 'viewSchedules: gather hosts=3',
   },
   cutMutant(
     'no-overlay',

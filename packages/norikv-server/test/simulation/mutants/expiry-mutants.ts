@@ -82,13 +82,13 @@ export const EXPIRY_MUTANTS: readonly WorldMutant[] = [
   ),
   mutant(
     'synced-while-sweeps-are-late',
-    'watches: consumerStalled',
+    'watches: sweepsLate',
     'A watch is synced, although its leader reports late sweeps (rule 16).',
     patch('core/watch/leader-progress', 'result.areExpiriesLate === true', 'false'),
   ),
   mutant(
     'damaged-index-counts-as-complete',
-    'transactions,watches,corruption',
+    'expiries,corruption',
     'A replica deletes a corrupt table of its expiry index, and does not rebuild the index.',
     patch('adapters/storage/lsm-expiry-index', 'damaged.some(overlaps)', 'false'),
   ),

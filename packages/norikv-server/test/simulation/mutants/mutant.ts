@@ -5,7 +5,7 @@ export interface WorldMutant {
   readonly id: string;
   /**
    * The features of the runs that are searched. A colon may follow, with values that their plans must have, such as a
-   * fault, a scenario or a `leader-placement`.
+   * fault, a scenario, a `leader-placement` or `hosts=4`.
    */
   readonly search: string;
   /** The bug, as a sentence. */

@@ -86,7 +86,7 @@ export const WORLD_MUTANTS: readonly WorldMutant[] = [
   ),
   mutant(
     'lease-kept-in-a-pause',
-    'failovers',
+    'failovers: readsAtDeposedLeader',
     'A leader that was paused serves reads under its old lease (rule 1).',
     raft(
       'multi/lease/lease-clock',
@@ -96,7 +96,7 @@ export const WORLD_MUTANTS: readonly WorldMutant[] = [
   ),
   mutant(
     'read-without-a-barrier',
-    'failovers',
+    'failovers: readsAtDeposedLeader',
     'A linearizable read does not confirm that its node still leads.',
     patch('core/store/read-path', 'await this.#log.readBarrier(group, reads);', ''),
   ),
@@ -118,19 +118,19 @@ export const WORLD_MUTANTS: readonly WorldMutant[] = [
   ),
   mutant(
     'unknown-said-to-have-failed',
-    'failovers',
+    'failovers: quorumLost',
     'A write with an unknown outcome is reported as not applied.',
     patch('adapters/raft/raft-errors', "'COMMIT_TIMEOUT',", "'UNAVAILABLE',"),
   ),
   mutant(
     'one-key-twice-in-an-entry',
-    'failovers,retries',
+    'coldReads,oneGroup: coldKeysContended',
     'Two writes of one key share an entry, and each is decided without the other (rule 7).',
     patch('core/proposals/entry-packer', 'intersects(writes, written) || ', ''),
   ),
   mutant(
     'time-goes-back',
-    'expiryPolls',
+    'expiryPolls: allClocksJump',
     'The time of a group goes back under a new leader whose clock is behind (rule 8).',
     patch(
       'core/state-machine/group-state-machine',
@@ -153,13 +153,13 @@ export const WORLD_MUTANTS: readonly WorldMutant[] = [
   ),
   mutant(
     'stale-prefetch',
-    'coldReads,expiryPolls',
+    'coldReads: coldKeysContended slowReads',
     'A condition is evaluated against a prefetched version that an earlier entry has replaced (rule 2).',
     patch('core/store/apply-prefetcher', 'this.#versions.delete(keyText(key));', ''),
   ),
   mutant(
     'get-joins-an-earlier-read',
-    'coldReads,expiryPolls',
+    'coldReads: coldKeysContended',
     'A get shares a disk read of its key that is in flight, and so misses the writes since that read started (rule 1).',
     patch(
       'core/store/read-path',
@@ -188,7 +188,7 @@ export const WORLD_MUTANTS: readonly WorldMutant[] = [
   ),
   mutant(
     'stamped-without-confirmed-time',
-    'wrongClocks,expiryPolls',
+    'wrongClocks: bootedWithoutAgreement',
     'A write with a TTL is stamped before the time is confirmed (rule 8).',
     patch(
       'core/proposals/proposal-queue',
@@ -198,7 +198,7 @@ export const WORLD_MUTANTS: readonly WorldMutant[] = [
   ),
   mutant(
     'skewed-node-leads',
-    'wrongClocks,expiryPolls',
+    'wrongClocks',
     'A node with a wrong clock keeps its leaderships.',
     patch('wiring/node-context', "setLeaderEligible(status.state !== 'skewed')", 'setLeaderEligible(true)'),
   ),
@@ -295,7 +295,7 @@ export const WORLD_MUTANTS: readonly WorldMutant[] = [
   ),
   mutant(
     'skewed-node-campaigns',
-    'wrongClocks,expiryPolls',
+    'wrongClocks',
     'A node with a wrong clock campaigns although another voter could lead.',
     raft('core/election', 'candidacy === undefined || r.isSoleVoter', 'candidacy === undefined || r.id > 0'),
     raft('core/election', 'candidacy?.declinesTransfers === true', 'candidacy !== undefined && stated < 0'),
@@ -312,7 +312,7 @@ export const WORLD_MUTANTS: readonly WorldMutant[] = [
   ),
   mutant(
     'users-confirmed-before-saved',
-    'users',
+    'users: slowDisk',
     'A node confirms a revision of the users that a crash can still undo (rule 14).',
     patch('core/users/user-replica', '=> meta.savedUsersRevision;', '=> meta.users.revision;'),
   ),
@@ -331,13 +331,13 @@ export const WORLD_MUTANTS: readonly WorldMutant[] = [
   ),
   mutant(
     'cut-after-an-expired-pause',
-    'backups',
+    'backups: spread linksStutter',
     'A leader confirms a cut although its pause has expired and its log has grown (rule 19).',
     patch('core/cut/cut-participant', ' && end.index === index', ''),
   ),
   mutant(
     'cut-by-a-deposed-leader',
-    'backups,oneGroup',
+    'backups,oneGroup: cutsAtDeposedLeader',
     'A leader confirms a cut without a lease or a quorum in its term (rule 19).',
     patch('core/cut/cut-participant', 'if (!needsNoBarrier(end.group)) await this.#log.readBarrier(end.group);', ''),
   ),

@@ -89,7 +89,7 @@ export const SELF_REPAIR_MUTANTS: readonly WorldMutant[] = [
   ),
   mutant(
     'hash-of-keys-only',
-    'wipedDisks',
+    'repairChecks',
     'The consistency check compares neither values, nor versions, nor expiry times.',
     patch('core/integrity/check-hash', 'batch.blob(entry.value);', ''),
     patch('core/integrity/check-hash', 'batch.varint(entry.index);', ''),

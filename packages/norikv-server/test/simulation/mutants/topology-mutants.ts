@@ -6,7 +6,7 @@ const replicas = testsOf('wiring/replicas.integration');
 export const TOPOLOGY_MUTANTS: readonly WorldMutant[] = [
   mutant(
     'lowering-ignores-failures',
-    'replicationFactor',
+    'replicationFactor: twoDownAndLowered',
     'A lowering drops live replicas and keeps dead ones (rule 27).',
     patch('domain/cluster/lowering', '[...health, spread, ...preference]', '[spread, ...preference]'),
   ),

@@ -42,12 +42,12 @@ export const TRANSACTION_MUTANTS: readonly WorldMutant[] = [
   ),
   mutant(
     'txn-read-without-a-lease',
-    'transactions,retries',
+    'transactions: txnsAtDeposedLeader',
     'A leader serves a read-only transaction without a lease or a read barrier.',
     patch(
       'core/store/read-path',
       'new TxnReadPath(deps, this);',
-      'new TxnReadPath(deps, { leases: () => (group) => log.leaderTerm(group) !== undefined, ' +
+      'new TxnReadPath(deps, { withoutBarrier: () => (group) => log.leaderTerm(group) !== undefined, ' +
         'barrier: (group) => this.barrier(group), commitExpiry: (...args) => this.commitExpiry(...args) });',
     ),
   ),
@@ -108,7 +108,7 @@ export const TRANSACTION_MUTANTS: readonly WorldMutant[] = [
   ),
   mutant(
     'initial-scan-unfiltered',
-    'transactions,watches',
+    'watches: restMs=100',
     'The initial state has keys that are newer than the starting positions, so they return to older versions (rule 15).',
     patch('core/watch/initial-state', '!isLater(version, this.#startOf(key))', 'true'),
   ),

@@ -49,6 +49,9 @@ export const plannedNodes = (sim: Simulation, group: GroupId): SimulatedNode[] =
   return replicas.flatMap(({ nodeId }) => sim.shared.nodeOf(nodeId) ?? []);
 };
 
+export const leaderOf = (sim: Simulation, group: GroupId): SimulatedNode | undefined =>
+  sim.nodes.find(({ parts }) => parts?.opened.store.leads(group));
+
 export const hasStarted = (sim: Simulation, group: GroupId): boolean =>
   sim.nodes.some((node) => raftStatus(node, group) !== undefined);
 

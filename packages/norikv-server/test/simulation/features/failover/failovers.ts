@@ -1,5 +1,5 @@
 // Requests that outlive their leader, or the node that has forwarded them.
-import { someFaults } from '../../faults/faults.js';
+import { groupOf, leaderOf } from '../../cluster/replicas.js';
 import { atLeast, type Fault, type Feature } from '../feature.js';
 
 const BURST_CALLS = 12;
@@ -15,8 +15,8 @@ const quorumLost: Fault = async (sim, rng) => {
 
 /** Reads wait at a paused node for keys that its successors have written meanwhile. */
 const readsAtDeposedLeader: Fault = async (sim, rng) => {
-  const node = rng.pick(sim.nodes);
   const keys = sim.families.map((family) => rng.pick(family));
+  const node = leaderOf(sim, groupOf(sim, keys[0])) ?? rng.pick(sim.nodes);
   sim.log(`${node.nodeId} is paused, and resumes with reads waiting`);
   node.stop();
   await sim.pause(rng.range(2000, 3000));
@@ -66,8 +66,6 @@ const restartedWhileForwarding: Fault = async (sim, rng) => {
 export const failovers: Feature = {
   kind: 'fault',
   hosts: atLeast(3),
-  faults: [
-    { quorumLost, ...someFaults('partitioned', 'peerLinkHeld') },
-    { readsAtDeposedLeader, restartedWhileForwarding },
-  ],
+  // One sequence, because the last two need the other nodes to commit.
+  faults: [{ quorumLost, readsAtDeposedLeader, restartedWhileForwarding }],
 };

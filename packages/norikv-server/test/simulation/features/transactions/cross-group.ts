@@ -2,7 +2,7 @@
 
 import type { Rng } from 'nori-testkit';
 import type { GroupId } from '../../../../src/domain/cluster/groups.js';
-import { dataGroups } from '../../cluster/replicas.js';
+import { dataGroups, leaderOf } from '../../cluster/replicas.js';
 import type { SimulatedNode } from '../../cluster/simulated-node.js';
 import type { Simulation } from '../../runner/simulation.js';
 import type { Feature } from '../feature.js';
@@ -14,9 +14,6 @@ const STEP_WAIT_MS = 1_000;
 const DELAYS = 8;
 const CONTENDERS = 12;
 const ROUNDS_MAX = 5;
-
-const leaderOf = (sim: Simulation, group: GroupId): SimulatedNode | undefined =>
-  sim.nodes.find(({ parts }) => parts?.opened.store.leads(group));
 
 /** Right after a step of the protocol is applied, the leader of that group or of the home crashes or is cut off. */
 const stepInterrupted = async (sim: Simulation, rng: Rng): Promise<void> => {

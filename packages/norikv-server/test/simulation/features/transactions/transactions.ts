@@ -14,7 +14,7 @@ import { type Cell, textOf } from '../../clients/txn-requests.js';
 import { plainWatch, type WatchRequest } from '../../clients/watch-streams.js';
 import { AppliedLog, type AppliedLogObserver, recordAppliesIn } from '../../cluster/applied-log.js';
 import { fold, type GroupModel, type ObservedEntry, type TextChange } from '../../cluster/group-model.js';
-import { dataGroups, groupOf } from '../../cluster/replicas.js';
+import { dataGroups, groupOf, leaderOf } from '../../cluster/replicas.js';
 import type { Simulation } from '../../runner/simulation.js';
 import type { Expectation } from '../backups/backup-oracles.js';
 import type { Feature } from '../feature.js';
@@ -218,7 +218,7 @@ const txnsContended = async (sim: Simulation, rng: Rng): Promise<void> => {
 /** Read-only transactions wait at a paused node for counters that its successors have incremented meanwhile. */
 const txnsAtDeposedLeader = async (sim: Simulation, rng: Rng): Promise<void> => {
   const { invariants } = sim.transactions!;
-  const node = rng.pick(sim.nodes);
+  const node = leaderOf(sim, groupOf(sim, rng.pick(COUNTERS))) ?? rng.pick(sim.nodes);
   sim.log(`${node.nodeId} is paused, and resumes with read-only transactions waiting`);
   node.stop();
   await sim.pause(rng.range(2000, 3000));

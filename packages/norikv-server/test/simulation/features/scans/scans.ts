@@ -4,9 +4,9 @@ import type { Rng } from 'nori-testkit';
 import type { ReadConsistency } from '../../../../src/ports/kv.js';
 import type { Caller } from '../../clients/caller.js';
 import type { ScanOutput } from '../../clients/requesters.js';
-import { someFaults } from '../../faults/faults.js';
+import { GENERAL_FAULTS, someFaults } from '../../faults/faults.js';
 import type { Simulation } from '../../runner/simulation.js';
-import type { Feature } from '../feature.js';
+import type { Fault, Feature } from '../feature.js';
 import { describeScan, type Paging, SCAN_OUTPUTS, scanAll } from './paging.js';
 import { fillAndDeletePrefix } from './prefixes.js';
 
@@ -14,6 +14,7 @@ const CONSISTENCIES: readonly ReadConsistency[] = ['stale_ok', 'lease', 'lineari
 const FIXED_PREFIX = 'fixed ';
 const FIXED_KEYS = 36;
 const LARGE_BYTES = 200 * 1024;
+const BURST_SCANNERS = 6;
 
 const drawOutput = (rng: Rng): ScanOutput => (rng.chance(0.4) ? 'entries' : rng.pick(SCAN_OUTPUTS));
 
@@ -132,6 +133,17 @@ const scanDuringBatch = async (sim: Simulation, caller: Caller, rng: Rng, round:
 /** The keys that scans must return, with their values. */
 const fixedKeys = new WeakMap<Simulation, ReadonlyMap<string, string>>();
 
+/** Many scans meet short pauses and late messages, so they hedge their reads, and two nodes serve the same group. */
+const scansHedged: Fault = async (sim, rng) => {
+  let isOver = false;
+  const scanOften = async (caller: Caller, own: Rng): Promise<void> => {
+    while (!isOver) await Promise.all([scanFixedKeys(sim, caller, own, fixedKeys.get(sim)!), sim.pause(50)]);
+  };
+  for (let i = 0; i < BURST_SCANNERS; i++) sim.background(scanOften(sim.newCaller('forwarded'), rng.fork()));
+  await Promise.all([GENERAL_FAULTS.paused(sim, rng.fork()), GENERAL_FAULTS.jitter(sim, rng.fork())]);
+  isOver = true;
+};
+
 export const scans: Feature = {
   kind: 'workload',
   weight: 1.5,
@@ -147,7 +159,7 @@ export const scans: Feature = {
     prefix: { callers: ['sdk'], writes: true, step: fillAndDeletePrefix },
     batch: { callers: ['forwarded'], step: scanDuringBatch },
   },
-  faults: [someFaults('jitter', 'paused', 'slowLink', 'slowDisk')],
+  faults: [{ scansHedged, ...someFaults('jitter', 'paused', 'slowLink', 'slowDisk') }],
   attach: (sim, rng) => ({ fill: async () => fixedKeys.set(sim, await writeFixedKeys(sim, rng)) }),
   events: {
     common: ['exact entries checked', 'exact keys checked', 'exact count checked', 'prefix deleted'],

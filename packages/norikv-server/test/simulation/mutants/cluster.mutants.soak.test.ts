@@ -2,6 +2,7 @@
 import { availableParallelism } from 'node:os';
 import { afterAll, beforeAll, test, vi } from 'vitest';
 import { switchMutants } from '../../../../nori-raft/test/mutants/switch-mutants.js';
+import type { Run } from '../runner/plan.js';
 import { runSeeds, runSeedsOn, SEED_TIMEOUT_MS, SeedRunner, simulationPatches } from '../runner/run-seeds.js';
 import { WORLD_MUTANTS } from './mutants.js';
 import { runsOf } from './search.js';
@@ -11,6 +12,8 @@ const { env } = process;
 const SELECTED = (env.NORI_WORLD_MUTANTS ?? 'all').split(',');
 const SEEDS_MAX = Number(env.NORI_WORLD_MUTANT_SEEDS ?? 100);
 const FIRST_SEED = Number(env.NORI_FIRST_SEED ?? 1);
+/** The errors of a patch that no longer fits its source. */
+const BROKEN = /is not a function|is not defined|Cannot read properties/;
 
 const mutants = WORLD_MUTANTS.filter(({ id }) => SELECTED.includes('all') || SELECTED.includes(id));
 const switched = switchMutants(
@@ -18,6 +21,10 @@ const switched = switchMutants(
   simulationPatches(),
 );
 let runner: SeedRunner;
+/** Many mutants are found by the same run. */
+const unpatched = new Map<string, Promise<string | undefined>>();
+const violationWithoutMutant = (run: Run): Promise<string | undefined> =>
+  unpatched.getOrInsertComputed(JSON.stringify(run), async () => (await runner.run(run)).violation);
 
 beforeAll(() => {
   runner = new SeedRunner(switched.patches);
@@ -35,7 +42,8 @@ for (const [mutant, { id, search, what, patches }] of mutants.entries()) {
     const found = results.find(({ violation }) => violation !== undefined);
     expect(found, `survived ${results.length} seeds of ${search}`).toBeDefined();
     process.stdout.write(`${id}: seed ${found.seed}, ${results.length} tried: ${found.violation.slice(0, 160)}\n`);
-    const { violation } = await runner.run(run.runs.at(results.length - 1));
+    expect(found.violation, 'a broken patch does not count').not.toMatch(BROKEN);
+    const violation = await violationWithoutMutant(run.runs.at(results.length - 1));
     expect(violation, `seed ${found.seed} of ${search} fails without the mutant too`).toBeUndefined();
   });
 }

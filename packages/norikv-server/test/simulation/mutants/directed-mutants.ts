@@ -24,6 +24,7 @@ const abdication = testsOf('../../nori-raft/test/multi/leadership/abdication');
 const timeouts = testsOf('../../nori-raft/test/multi/lease/timeout-mismatch');
 const expiries = testsOf('core/expiry/expiry-events.integration');
 const locks = testsOf('core/locks/lock-service.integration');
+const peerCalls = testsOf('adapters/peer/peer-transport.integration');
 const cuts = testsOf('core/backup/cut');
 
 const LEASE_MUTANTS: readonly DirectedMutant[] = [
@@ -365,8 +366,24 @@ const WATCH_MUTANTS: readonly DirectedMutant[] = [
   ),
 ];
 
+const PEER_CALL_MUTANTS: readonly DirectedMutant[] = [
+  directed(
+    'response-to-earlier-process',
+    peerCalls('response to the previous process'),
+    'A restarted node takes responses to the calls of its previous process for responses to its own.',
+    patch('adapters/peer/peer-transport', 'Math.floor(options.random() * FIRST_CALL_IDS);', '0;'),
+  ),
+  directed(
+    'response-to-later-process',
+    peerCalls('does not respond to the next process'),
+    'A node sends the response to a call to the next process of its caller.',
+    patch('adapters/peer/peer-transport', '= watchCaller(peer, requestLane);', '= () => true;'),
+  ),
+];
+
 export const DIRECTED_MUTANTS: readonly DirectedMutant[] = [
   ...WATCH_MUTANTS,
+  ...PEER_CALL_MUTANTS,
   ...LEASE_MUTANTS,
   ...CONFIRMATION_MUTANTS,
   ...EXPIRY_MUTANTS,

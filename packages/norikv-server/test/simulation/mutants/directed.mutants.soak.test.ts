@@ -40,7 +40,7 @@ for (const [
     expect(intact.passed).toContainEqual(expect.stringContaining(name));
     expect(failed, `survived "${name}" of ${file}`).toBeDefined();
     expect(failed.message, 'a timeout or a broken patch does not count').toMatch(
-      /^(AssertionError|NodeError|Error: promise |Error: Invariant violated)/,
+      /^(AssertionError|NodeError|Error: (promise|expected|Invariant violated))/,
     );
   });
 }

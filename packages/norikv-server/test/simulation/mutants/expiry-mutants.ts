@@ -76,7 +76,7 @@ export const EXPIRY_MUTANTS: readonly WorldMutant[] = [
   ),
   mutant(
     'index-not-rebuilt',
-    'watches,smallTables',
+    'expiries,crashes: powerLost',
     'A replica keeps its former expiry index when it installs a snapshot (rule 16).',
     patch('adapters/raft-snapshot/group-snapshots', 'this.#expiryIndex.forget(group)', 'false'),
   ),

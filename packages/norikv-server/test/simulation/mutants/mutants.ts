@@ -145,13 +145,6 @@ export const WORLD_MUTANTS: readonly WorldMutant[] = [
     ),
   ),
   mutant(
-    'response-to-earlier-process',
-    'failovers: restartedWhileForwarding',
-    'A restarted node takes responses to the calls of its previous process for responses to its own.',
-    patch('adapters/peer/peer-transport', 'Math.floor(options.random() * FIRST_CALL_IDS);', '0;'),
-    patch('adapters/peer/peer-transport', '= watchCaller(peer, requestLane);', '= () => true;'),
-  ),
-  mutant(
     'stale-prefetch',
     'coldReads: coldKeysContended slowReads',
     'A condition is evaluated against a prefetched version that an earlier entry has replaced (rule 2).',

@@ -4,7 +4,7 @@ import { type DirectedMutant, directed, lsm, mutant, patch, testsOf, type WorldM
 export const SCAN_MUTANTS: readonly WorldMutant[] = [
   mutant(
     'scan-skips-key',
-    'scans: hosts=5',
+    'scans: hosts=5 scansHedged',
     'A page ends behind a key that it has not returned, when two nodes serve the same group (rule 10).',
     patch(
       'core/scan/scan-merge',

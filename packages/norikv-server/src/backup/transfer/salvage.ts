@@ -1,9 +1,10 @@
 import type { Clock } from 'nori-io';
 import { earlierEnd, isBefore, keyAfter } from '../../core/backup/key-spans.js';
-import { compareKeys, prefixEnd } from '../../core/scan/scan-range.js';
+import { prefixEnd } from '../../core/scan/scan-range.js';
 import { sleep } from '../../core/time/waiting.js';
 import type { GroupId } from '../../domain/cluster/groups.js';
 import { keyText } from '../../domain/codec/byte-text.js';
+import { compareKeys } from '../../domain/kv/scan-range.js';
 import { NodeError } from '../../domain/node-error.js';
 import { asClause } from '../../domain/punctuation.js';
 import type { BackupSource } from '../../ports/backup.js';

@@ -1,10 +1,11 @@
 // Decides whether a user's prefix grants cover a key or a range.
 
 import type { KeyRange } from '../../domain/kv/scan-range.js';
+import { compareKeys } from '../../domain/kv/scan-range.js';
 import type { Permissions } from '../../domain/users/user.js';
 import type { ScanQuery } from '../../ports/kv.js';
 import { coveredRange, isEmptyRange } from '../scan/covered-range.js';
-import { compareKeys, NO_TOKEN, prefixEnd } from '../scan/scan-range.js';
+import { NO_TOKEN, prefixEnd } from '../scan/scan-range.js';
 
 const NO_BYTES = new Uint8Array(0);
 

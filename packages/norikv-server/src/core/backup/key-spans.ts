@@ -1,5 +1,5 @@
 // The bounds of a `KeySpan`. An undefined end lies after every key.
-import { compareKeys } from '../scan/scan-range.js';
+import { compareKeys } from '../../domain/kv/scan-range.js';
 
 type End = Uint8Array | undefined;
 

@@ -1,10 +1,10 @@
 import type { Clock } from 'nori-io';
 import type { GroupId } from '../../domain/cluster/groups.js';
+import { compareKeys } from '../../domain/kv/scan-range.js';
 import { NodeError } from '../../domain/node-error.js';
 import type { LogHistory } from '../../ports/log-history.js';
 import type { KeySpan, ReplicaPage, ReplicaRead, ReplicaReadResult, ReplicaRow } from '../../ports/salvage.js';
 import type { StoredValue } from '../../ports/stored-value.js';
-import { compareKeys } from '../scan/scan-range.js';
 import { ScanSlicer } from '../scan/scan-slicer.js';
 import type { Store } from '../store/store.js';
 import { earlierEnd, isBefore, keyAfter } from './key-spans.js';

@@ -4,6 +4,7 @@ import type { ShardId } from '../../domain/cluster/groups.js';
 import { keyText } from '../../domain/codec/byte-text.js';
 import { isInt64 } from '../../domain/kv/counter.js';
 import { withPresenceChecks } from '../../domain/kv/keep-ttl.js';
+import { compareKeys } from '../../domain/kv/scan-range.js';
 import {
   claimOf,
   hasAbsoluteExpiry,
@@ -15,7 +16,6 @@ import {
   txnBytes,
 } from '../../domain/kv/txn.js';
 import { NodeError } from '../../domain/node-error.js';
-import { compareKeys } from '../scan/scan-range.js';
 import type { Router } from './router.js';
 import { invalid, keyProblem, ttlProblem, valueProblem, versionProblem } from './validation.js';
 

@@ -3,11 +3,12 @@
 import { LIMITS } from 'norikv-protocol';
 import { keyText } from '../../domain/codec/byte-text.js';
 import { NO_VALUE, NO_VERSION, type ScanEntry } from '../../domain/kv/read.js';
+import { compareKeys } from '../../domain/kv/scan-range.js';
 import type { ScanPage, ScanQuery } from '../../ports/kv.js';
 import { listProblem } from '../requests/txn-validation.js';
 import { invalid, keyProblem } from '../requests/validation.js';
 import { coveredRange, isInRange } from './covered-range.js';
-import { compareKeys, encodeToken, NO_TOKEN, pageLimit } from './scan-range.js';
+import { encodeToken, NO_TOKEN, pageLimit } from './scan-range.js';
 
 /**
  * @param scan reads the stored keys

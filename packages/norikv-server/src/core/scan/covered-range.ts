@@ -1,7 +1,8 @@
 // Expresses the keys of a scan as a half-open range.
 import type { KeyRange } from '../../domain/kv/scan-range.js';
+import { compareKeys } from '../../domain/kv/scan-range.js';
 import type { ScanQuery } from '../../ports/kv.js';
-import { compareKeys, decodeToken, rangeOf } from './scan-range.js';
+import { decodeToken, rangeOf } from './scan-range.js';
 
 const UNBOUNDED = new Uint8Array(0);
 export const NO_KEYS: KeyRange = { start: Uint8Array.of(0), end: Uint8Array.of(0) };

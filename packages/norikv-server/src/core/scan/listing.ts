@@ -2,10 +2,11 @@
 import { LIMITS } from 'norikv-protocol';
 import { ByteReader } from '../../domain/codec/byte-reader.js';
 import { ByteWriter } from '../../domain/codec/byte-writer.js';
+import { compareKeys } from '../../domain/kv/scan-range.js';
 import type { ScanPage, ScanQuery } from '../../ports/kv.js';
 import { invalid, keyProblem } from '../requests/validation.js';
 import { decodeCursor, encodeCursor, type PagePosition } from './page-cursor.js';
-import { compareKeys, decodeToken, invalidToken, NO_TOKEN, pageLimit } from './scan-range.js';
+import { decodeToken, invalidToken, NO_TOKEN, pageLimit } from './scan-range.js';
 
 /** Differs from the format of a scan's token. */
 const TOKEN_FORMAT = 2;

@@ -1,9 +1,9 @@
 // Chooses the keys of a page from the local groups and the parts of other nodes.
 import { LIMITS } from 'norikv-protocol';
 import type { ScanEntry } from '../../domain/kv/read.js';
+import { compareKeys } from '../../domain/kv/scan-range.js';
 import type { ScanCursor } from '../../ports/scan-cursor.js';
 import type { PageBuilder } from './page-builder.js';
-import { compareKeys } from './scan-range.js';
 import type { ScanSlicer } from './scan-slicer.js';
 
 /** A count reads the clock after so many keys. */

@@ -2,16 +2,10 @@
 
 import { type DeleteRangeFields, LIMITS } from 'norikv-protocol';
 import type { ScanRange } from '../../domain/kv/read.js';
+import { compareKeys } from '../../domain/kv/scan-range.js';
 import { NodeError } from '../../domain/node-error.js';
 import type { ScanQuery } from '../../ports/kv.js';
 import { keyProblem } from '../requests/validation.js';
-
-/** Not `Buffer.compare`, which moves a short key out of V8's heap and costs more than this loop. */
-export const compareKeys = (a: Uint8Array, b: Uint8Array): number => {
-  const length = Math.min(a.length, b.length);
-  for (let i = 0; i < length; i++) if (a[i] !== b[i]) return a[i]! - b[i]!;
-  return a.length - b.length;
-};
 
 /** @throws NodeError `INVALID_ARGUMENT` */
 export const pageLimit = (limit: number): number => {

@@ -1,7 +1,8 @@
 // Keeps the reads of a snapshot within its prefix. Undefined stands for a snapshot of all keys.
 import type { ScanRange } from '../../domain/kv/read.js';
+import { compareKeys } from '../../domain/kv/scan-range.js';
 import { NodeError } from '../../domain/node-error.js';
-import { compareKeys, prefixEnd } from '../scan/scan-range.js';
+import { prefixEnd } from '../scan/scan-range.js';
 
 const hasPrefix = (key: Uint8Array, prefix: Uint8Array): boolean => prefix.every((byte, at) => key[at] === byte);
 

@@ -1,13 +1,13 @@
 import type { GroupId } from '../../domain/cluster/groups.js';
 import { keyText } from '../../domain/codec/byte-text.js';
 import { NO_VERSION } from '../../domain/kv/read.js';
+import { compareKeys } from '../../domain/kv/scan-range.js';
 import type { TxnCheck, TxnFailure, TxnRead } from '../../domain/kv/txn.js';
 import type { Baseline } from '../../domain/txn/view.js';
 import type { Change } from '../../domain/watch/change.js';
 import { NOT_CACHED } from '../../ports/storage.js';
 import type { StoredValue } from '../../ports/stored-value.js';
 import type { Router } from '../requests/router.js';
-import { compareKeys } from '../scan/scan-range.js';
 import { evaluateTxn } from '../state-machine/txn-evaluation.js';
 import type { Store } from '../store/store.js';
 import type { Baselines } from './baselines.js';

@@ -2,9 +2,10 @@
 import { hashTagOf } from 'norikv-protocol';
 import type { GroupId } from '../../domain/cluster/groups.js';
 import type { KeyRange, ScanRange } from '../../domain/kv/scan-range.js';
+import { compareKeys } from '../../domain/kv/scan-range.js';
 import type { Router } from '../requests/router.js';
 import { isEmptyRange, NO_KEYS, successor } from '../scan/covered-range.js';
-import { compareKeys, prefixEnd } from '../scan/scan-range.js';
+import { prefixEnd } from '../scan/scan-range.js';
 
 const TAG_START = 0x7b;
 const TAG_END = 0x7d;

@@ -12,3 +12,10 @@ export interface ScanRange {
   readonly upperExclusive: boolean;
   readonly reverse: boolean;
 }
+
+/** Not `Buffer.compare`, which moves a short key out of V8's heap and costs more than this loop. */
+export const compareKeys = (a: Uint8Array, b: Uint8Array): number => {
+  const length = Math.min(a.length, b.length);
+  for (let i = 0; i < length; i++) if (a[i] !== b[i]) return a[i]! - b[i]!;
+  return a.length - b.length;
+};

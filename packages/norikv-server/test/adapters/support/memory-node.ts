@@ -3,8 +3,9 @@
 // never expire. Watches return only what a test pushes into their feeds.
 import type { Clock } from 'nori-io';
 import { LIMITS } from 'norikv-protocol';
-import { compareKeys, encodeToken, NO_TOKEN, pageLimit, rangeOf } from '../../../src/core/scan/scan-range.js';
+import { encodeToken, NO_TOKEN, pageLimit, rangeOf } from '../../../src/core/scan/scan-range.js';
 import { FEATURE_LEVEL } from '../../../src/domain/cluster/features.js';
+import { compareKeys } from '../../../src/domain/kv/scan-range.js';
 import type { TxnRead, TxnResult, TxnWrite, TxnWriteResult } from '../../../src/domain/kv/txn.js';
 import { NodeError } from '../../../src/domain/node-error.js';
 import type { WatchQuery } from '../../../src/ports/change-feed.js';

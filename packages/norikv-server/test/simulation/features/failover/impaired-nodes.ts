@@ -10,8 +10,8 @@ import type { Feature } from '../feature.js';
 
 /** Longer than the longest time that an impairment outlasts its fault. */
 const RECOVERY_MS = 120_000;
-/** Connections must be this old before their loss is told apart from a late start. */
-const CONNECTED_MS = 2000;
+/** By then the loss of a connection is told apart from a late start, and no earlier stall lengthens the leases. */
+const CONNECTED_MS = 5000;
 /** By then the leaders must have left a broken link, and a slow disk. */
 const LINK_MS = 6000;
 const DISK_MS = 30_000;

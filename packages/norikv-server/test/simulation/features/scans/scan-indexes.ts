@@ -18,6 +18,12 @@ const POWER_LOSSES_MAX = 5;
 /** Scans must have brought back all scan indexes within this time after healing. */
 const REBUILD_MS = 60_000;
 
+/** A node that has just joined has no folder of tables. */
+const noneYet = (error): Map<string, Uint8Array> => {
+  if (error.code !== 'IO_NOT_FOUND') throw error;
+  return new Map();
+};
+
 /** Damages most scan indexes of a node. Other nodes have similar tables, so their scan indexes serve as stale ones. */
 const keyFilesDamaged = async (sim: Simulation, rng: Rng): Promise<void> => {
   const node = rng.pick(sim.nodes);
@@ -28,7 +34,7 @@ const keyFilesDamaged = async (sim: Simulation, rng: Rng): Promise<void> => {
     node.kill(false);
   }
   const { nodes } = sim;
-  const files = await Promise.all(nodes.map((each) => readScanIndexes(each.files, TABLES_DIR)));
+  const files = await Promise.all(nodes.map((each) => readScanIndexes(each.disk, TABLES_DIR).catch(noneYet)));
   const others = files.flatMap((byPath) => [...byPath.values()]);
   let turn = rng.int(SCAN_INDEX_FAULTS.length);
   for (const path of files[nodes.indexOf(node)]?.keys() ?? []) {
@@ -48,10 +54,10 @@ const keyFilesTorn = async (sim: Simulation, rng: Rng): Promise<void> => {
   for (let losses = 0, torn = 0; torn === 0 && losses < POWER_LOSSES_MAX; losses++) {
     const node = rng.pick(sim.nodes);
     await Promise.race([node.flushTables(), sim.pause(rng.range(1, 50))]);
-    const { files } = node;
+    const { disk } = node;
     sim.log(`${node.nodeId} loses power during or after a flush`);
     node.kill(true);
-    torn = await countTorn(files, node.files, TABLES_DIR);
+    torn = await countTorn(disk, node.disk, TABLES_DIR).catch((error) => noneYet(error).size);
     sim.count('scan index torn', torn);
     await sim.restart(node);
   }
@@ -110,7 +116,7 @@ class ScanIndexOracle implements NodeObserver {
       caller.prefer('', node.nodeId);
       await scanAll(sim, caller, { prefix: '', consistency: 'stale_ok', output: 'count', reverse: false, limit: 0 });
       await sim.pause(200);
-      const files = await readScanIndexes(node.files, TABLES_DIR);
+      const files = await readScanIndexes(node.disk, TABLES_DIR);
       const tables = await listTables(node.files);
       const missing = tables.find(({ path, groups }) => groups.length > 0 && !files.has(path.replace(/sst$/, 'keys')));
       if (missing === undefined) return;

@@ -111,6 +111,10 @@ export const failoverTimes: Feature = {
   hosts: [3, 7],
   groups: [1, 24],
   excludes: { leases: 'Its false hints and drifting clocks change the times of elections' },
+  configure({ settings }) {
+    // With `auto`, leaders move whenever the load has been calm for long enough, which would look like a failover.
+    if (settings.leaderPlacement === 'auto') settings.leaderPlacement = 'gather';
+  },
   attach: (sim, rng) => ({
     // An idle cluster needs the callers to have stopped.
     async check() {

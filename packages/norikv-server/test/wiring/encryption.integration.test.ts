@@ -261,3 +261,24 @@ test.each(GOLDEN)('%s: a directory of format 3, with files under two keys, keeps
   await cluster.until(() => isRewritten(cluster.nodes.n1));
   expect(await cluster.keys('n1')).toEqual([...KEYS, 'new']);
 });
+
+test('a node starts with a new key, whichever of its writes finds the disk full', async () => {
+  const cluster = await loadedCluster(1, [KEY_A], { ballastBytes: 256 * 1024 });
+  const stopped = cluster.nodes.n1.kill();
+  for (let step = 0, hasFilled = true; hasFilled; step++) {
+    const disk = stopped.crash(new Rng(step));
+    const node = cluster.start('n1', { disk, encryptionKeys: [KEY_B, KEY_A] });
+    const delay = disk.onOperation;
+    let created = 0;
+    hasFilled = false;
+    disk.onOperation = (operation) => {
+      if (operation.kind !== 'create' || node.running !== undefined || created++ !== step) return delay(operation);
+      hasFilled = true;
+      disk.capacityBytes = 2 ** 40;
+      return disk.freeBytes('/').then((free) => void (disk.capacityBytes -= free));
+    };
+    await cluster.until(() => node.running !== undefined || node.failure !== undefined);
+    expect(node.failure?.message, `at file ${step}`).toBeUndefined();
+    node.kill();
+  }
+});

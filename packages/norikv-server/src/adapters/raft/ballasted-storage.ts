@@ -1,3 +1,4 @@
+import { LsmError } from 'nori-lsm';
 import { type GroupWrite, type LogReservation, type NewGroup, RaftError, type RaftStorage } from 'nori-raft';
 import type { WalStorage } from 'nori-raft/wal-storage';
 import type { Ballast } from '../storage/ballast.js';
@@ -74,12 +75,13 @@ export class BallastedStorage implements RaftStorage {
     this.#noteWrite(undefined);
   }
 
-  async #releasingMore(write: () => Promise<void>): Promise<void> {
+  async #releasingMore<T>(write: () => Promise<T>): Promise<T> {
     for (;;) {
       try {
         return await write();
       } catch (error) {
-        if (!isFull(error) || !((await this.#ballast.release()) || (await this.#ballast.releaseMore()))) throw error;
+        if (!lacksSpace(error) || !((await this.#ballast.release()) || (await this.#ballast.releaseMore())))
+          throw error;
       }
     }
   }
@@ -113,14 +115,19 @@ export class BallastedStorage implements RaftStorage {
     this.onRefusal();
   }
 
-  async createGroup(group: NewGroup): Promise<void> {
+  /** Runs `work`, and repeats it for as long as it lacks space and the ballast can give some. */
+  async withRoom<T>(work: () => Promise<T>): Promise<T> {
     try {
-      await this.#wal.createGroup(group);
+      return await work();
     } catch (error) {
-      if (!isFull(error)) throw error;
+      if (!lacksSpace(error)) throw error;
       await this.releaseBallast();
-      await this.#releasingMore(() => this.#wal.createGroup(group));
+      return this.#releasingMore(work);
     }
+  }
+
+  createGroup(group: NewGroup): Promise<void> {
+    return this.withRoom(() => this.#wal.createGroup(group));
   }
 
   removeGroup(groupId: number): Promise<void> {
@@ -134,11 +141,7 @@ export class BallastedStorage implements RaftStorage {
 
   /** See `WalStorage.freeSpace`. It may use the whole reserve. */
   freeSpace(): Promise<void> {
-    return this.#wal.freeSpace().catch(async (error: unknown) => {
-      if (!isFull(error)) throw error;
-      await this.releaseBallast();
-      await this.#releasingMore(() => this.#wal.freeSpace());
-    });
+    return this.withRoom(() => this.#wal.freeSpace());
   }
 
   /** See `Ballast.releaseMore`. */
@@ -192,6 +195,9 @@ export class BallastedStorage implements RaftStorage {
 }
 
 const isFull = (error: unknown): error is RaftError => error instanceof RaftError && error.code === 'RAFT_NO_SPACE';
+
+const lacksSpace = (error: unknown): boolean =>
+  isFull(error) || (error instanceof LsmError && error.code === 'LSM_NO_SPACE');
 
 const full = (): RaftError =>
   new RaftError('RAFT_NO_SPACE', 'The disk is full and the ballast file has been released. Free some space.');

@@ -66,6 +66,7 @@ export interface SharedState {
   readonly router: Router;
   readonly splits: Splits | undefined;
   readonly profile: Profile;
+  readonly log: (line: string) => void;
   readonly count: (event: 'pipeline upgraded') => void;
   /** The version that callers have seen of each value, by its label. */
   readonly versions: Map<string, string>;
@@ -389,6 +390,7 @@ export class SimulatedNode {
   #fail(current: NodeProcess, error: Error): void {
     if (this.#current !== current) return;
     this.failure = error;
+    this.#shared.log(`${this.nodeId} exits: ${error.message}`);
     if (!this.mayExit) for (const observer of this.#shared.observers) observer.onExit?.(this, error);
   }
 

@@ -1,6 +1,7 @@
 // Clocks that jump, or are wrong by hours or years on a minority of the hosts, and what must hold despite them.
 
 import type { Rng } from 'nori-testkit';
+import { dataGroups, plannedNodes } from '../cluster/replicas.js';
 import type { SimulatedNode } from '../cluster/simulated-node.js';
 import { someFaults } from '../faults/faults.js';
 import type { Simulation } from '../runner/simulation.js';
@@ -90,10 +91,12 @@ export const writeLongLivedKeys = async (sim: Simulation): Promise<() => Promise
   };
 };
 
-const leads = (node: SimulatedNode): boolean => {
-  const { stores, shardLeaders, shardTerms } = node.service!.cluster();
-  return shardLeaders.some((at, shard) => shardTerms[shard]! > 0 && stores[at - 1]?.nodeId === node.nodeId);
-};
+/** Whether the node leads a group that has a replica with a right clock. */
+const leads = (sim: Simulation, node: SimulatedNode): boolean =>
+  dataGroups(sim).some(
+    (group) =>
+      node.parts?.opened.store.leads(group) && plannedNodes(sim, group).some(({ wrongClockMs }) => wrongClockMs === 0),
+  );
 
 /** In a healed cluster, a node whose clock is still wrong reports that, leads no group, and wins no election. */
 const checkWrongClocksAreIsolated = async (sim: Simulation, rng: Rng): Promise<void> => {
@@ -102,7 +105,7 @@ const checkWrongClocksAreIsolated = async (sim: Simulation, rng: Rng): Promise<v
   for (const node of sim.nodes) node.undoJumps();
   for (const node of wrong) {
     await sim.eventually(DETECTION_MS, () => {
-      if (leads(node)) return `${node.nodeId} still leads with a wrong clock`;
+      if (leads(sim, node)) return `${node.nodeId} still leads with a wrong clock`;
       const isReported = node.service!.status().problems.some(({ code }) => code === 'CLOCKS_APART');
       return isReported ? undefined : `${node.nodeId} does not report its wrong clock`;
     });
@@ -115,7 +118,7 @@ const checkWrongClocksAreIsolated = async (sim: Simulation, rng: Rng): Promise<v
     await sim.whileDown([victim], async () => {
       for (let waitedMs = 0; waitedMs < 3000; waitedMs += 50) {
         await sim.pause(50);
-        if (leads(wrong[0])) throw new Error(`${wrong[0].nodeId} was elected with a wrong clock`);
+        if (leads(sim, wrong[0])) throw new Error(`${wrong[0].nodeId} was elected with a wrong clock`);
       }
     });
   }

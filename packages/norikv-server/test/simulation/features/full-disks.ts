@@ -1,17 +1,28 @@
 // Disks that fill up.
 
 import type { Rng } from 'nori-testkit';
-import type { SimulatedNode } from '../cluster/simulated-node.js';
+import { DATA_DIR, type SimulatedNode } from '../cluster/simulated-node.js';
 import type { Simulation } from '../runner/simulation.js';
 import type { Feature } from './feature.js';
 import { SPREAD } from './transactions/txn-invariants.js';
 
 /** A node creates its ballast a second after it starts, or has space again. */
-export const BALLAST_MS = 2000;
+const BALLAST_MS = 2000;
+/** Longer than the two slow syncs that make a file durable. */
+const SYNCED_MS = 1300;
 /** An election among replicas that all avoid leading takes several timeouts, after the other faults have ended. */
 const READS_WITHIN_MS = 40_000;
 
+/** Without its ballast, a node could not even store a vote. So the disk fills up only once the node has created that. */
 export const fillDisk = async (sim: Simulation, node: SimulatedNode): Promise<void> => {
+  await sim.eventually(READS_WITHIN_MS, async () => {
+    const { ended, isUp, disk } = node;
+    const found = await disk.stat(`${DATA_DIR}/store-0/ballast`);
+    const isSynced = isUp && (await Promise.race([ended, sim.pause(SYNCED_MS).then(() => true)]));
+    return isSynced && found?.sizeBytes === sim.profile.settings.ballastBytes
+      ? undefined
+      : `${node.nodeId} has no ballast`;
+  });
   const { disk } = node;
   sim.log(`the disk of ${node.nodeId} is full`);
   node.harmedAtMs = Number.POSITIVE_INFINITY;
@@ -21,12 +32,8 @@ export const fillDisk = async (sim: Simulation, node: SimulatedNode): Promise<vo
 
 /** Some or all disks fill up, and a node may lose power. Every key must be readable while the disks are still full. */
 const fillDisks = async (sim: Simulation, rng: Rng): Promise<void> => {
-  await sim.pause(BALLAST_MS);
   const full = rng.shuffle(sim.nodes).slice(rng.int(Math.min(3, sim.nodes.length)));
-  for (const node of full) {
-    await fillDisk(sim, node);
-    await sim.pause(rng.int(1000));
-  }
+  await Promise.all(full.map((node) => sim.pause(rng.int(2000)).then(() => fillDisk(sim, node))));
   await sim.pause(rng.range(500, 3000));
   if (rng.chance(0.5)) {
     const node = rng.pick(sim.nodes);

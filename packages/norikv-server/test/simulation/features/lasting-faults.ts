@@ -7,7 +7,7 @@ import type { SimulatedNode } from '../cluster/simulated-node.js';
 import type { Simulation } from '../runner/simulation.js';
 import { setMinorityWrong } from './clocks.js';
 import { atLeast, type Feature } from './feature.js';
-import { BALLAST_MS, fillDisk } from './full-disks.js';
+import { fillDisk } from './full-disks.js';
 import { corrupt } from './repair/corruption.js';
 
 /** The slowest case is a repair from a full node, which follows a backoff of up to 30 s. */
@@ -54,7 +54,6 @@ const checkLiveness = async (sim: Simulation, rng: Rng): Promise<void> => {
   await sim.calm();
   await sim.eventually(SERVING_MS, () => (metaState(sim)?.level === FEATURE_LEVEL ? undefined : 'The level stays low'));
   await writeToEach(sim, dataGroups(sim), 'lasting');
-  await sim.pause(BALLAST_MS);
   const voters = new Map(dataGroups(sim).map((group) => [group, plannedNodes(sim, group)]));
   const hostsWith = (count: number) =>
     rng
@@ -65,7 +64,7 @@ const checkLiveness = async (sim: Simulation, rng: Rng): Promise<void> => {
   const full = hostsWith(rng.pick([0, 1, 1, rng.int(sim.hosts.length), sim.hosts.length]));
   const dead = rng.chance(0.5) ? away : [];
   if (rng.chance(0.3)) setMinorityWrong(sim, rng);
-  for (const node of full) await fillDisk(sim, node);
+  await Promise.all(full.map((node) => fillDisk(sim, node)));
   await sim.pause(rng.range(0, 3000));
   sim.log(`[${away.map(({ nodeId }) => nodeId)}] stay ${dead.length > 0 ? 'down' : 'cut off'}`);
   for (const { nodeId } of dead.length > 0 ? [] : away) {

@@ -115,6 +115,7 @@ export class Simulation {
       wires: this.wires,
       net: this.#net,
       endpoints: new Map(),
+      log: (line) => this.log(line),
       count: (event) => this.count(event),
       hasher,
       get router() {

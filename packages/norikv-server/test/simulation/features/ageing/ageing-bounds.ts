@@ -74,7 +74,11 @@ const metadataOf = async (sim: Simulation, node: SimulatedNode): Promise<Record<
     'events in its history': [report.incidents.length, 10],
     'samples in its history': [report.history.length, 80],
     'metric series': [node.metricSeries, 400],
-    sockets: [[...sim.shared.net.sockets].filter(({ process }) => process.name === node.host).length, 12],
+    // An SDK has a connection, and one more for an upgraded pipeline.
+    sockets: [
+      [...sim.shared.net.sockets].filter(({ process }) => process.name === node.host).length,
+      10 + 2 * sim.callers.filter(({ kind }) => kind === 'sdk').length,
+    ],
   };
 };
 

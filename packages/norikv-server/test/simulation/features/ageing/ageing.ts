@@ -285,6 +285,8 @@ export const ageing: Feature = {
   configure(profile) {
     // The disk is judged by its values, so they are not compressed.
     Object.assign(profile.settings, { memtableBytes: 1024 * 1024, blockCacheBytes: 256 * 1024, compression: 'none' });
+    // After a skip of the clocks, the nodes must not replace each other before their first messages have arrived.
+    profile.settings.replaceAfterMs = 30_000;
     // A table has a quarter of a memtable, as with the real sizes.
     Object.assign(profile, { tables: { tableBytes: 256 * 1024 }, historyBytes: [64 * 1024], checksHealth: true });
     Object.assign(profile, { constants: drawConstants(), insertShare: 0, restMs: 200 });

@@ -8,7 +8,7 @@ import type { Request, Result } from '../../clients/requesters.js';
 import { type TextWrite, TXN_PREFIX, textOf, versionText } from '../../clients/txn-requests.js';
 import type { AppliedLog } from '../../cluster/applied-log.js';
 import type { ObservedEntry, TextChange } from '../../cluster/group-model.js';
-import { dataGroups, groupOf } from '../../cluster/replicas.js';
+import { dataGroups } from '../../cluster/replicas.js';
 import type { SimulatedNode } from '../../cluster/simulated-node.js';
 import type { Simulation } from '../../runner/simulation.js';
 import type { Feature } from '../feature.js';
@@ -112,9 +112,7 @@ export class Expiries {
       sim.count('absolute expiry stored');
     }
     for (const change of changes.filter(({ kind }) => kind === 'expire')) {
-      const { activation } = this.#log.model(groupOf(sim, change.key));
       sim.count(named.has(change.key) ? 'expired by a request' : 'expired by a sweep');
-      if (change.version.index < activation!.index) sim.count('written before the activation');
       if (!sim.isOver && this.#rng.chance(READ_SHARE)) this.#readAfter(change).catch((error) => sim.fail(error));
     }
   }
@@ -182,6 +180,6 @@ export const expiries: Feature = {
   workloads: workloadOf('expire', 'forwarded', 'sdk', 'plain'),
   events: {
     common: ['expired by a sweep'],
-    rare: ['read after an event', 'expired by a request', 'absolute expiry stored', 'written before the activation'],
+    rare: ['read after an event', 'expired by a request', 'absolute expiry stored'],
   },
 };

@@ -108,6 +108,10 @@ class Faults {
     const sim = this.#sim;
     for (const heal of this.#heals) heal();
     sim.network.quality = { ...sim.network.quality, lossRate: 0.02, duplicateRate: 0, tailRate: 0 };
+    // The simulation has no `SeedRetrier`. A node whose only join has failed would stay unknown to all others.
+    const hasMetNone = (node: number): boolean =>
+      sim.isRunning(node) && sim.numbers.every((other) => other === node || !sim.core(node).entry(sim.idOf(other)));
+    for (const node of sim.numbers.filter(hasMetNone)) sim.join(node, [(node + 1) % sim.numbers.length]);
     for (const node of sim.numbers) this.#revive(node);
   }
 

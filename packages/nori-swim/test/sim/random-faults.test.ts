@@ -15,6 +15,7 @@ test('the invariants hold under random faults, and views converge afterwards', {
 });
 
 // An ack had revealed an incarnation above the one that the member started with after a restart without a state file.
-test.each([2_473_473_390])('regression seed %i passes', (seed) => {
+// In seed 3252, the only join of a restarted node had failed.
+test.each([2_473_473_390, 3252])('regression seed %i passes', (seed) => {
   expect(runRandomFaults(seed).events).toBeGreaterThan(0);
 });

@@ -56,7 +56,10 @@ export interface Feature {
   readonly excludes?: Readonly<Record<string, string>>;
   /** By the name of any fault: why it must not occur. */
   readonly excludesFaults?: Readonly<Record<string, string>>;
-  /** The least and the most initial hosts, and Raft groups. */
+  /**
+   * The least and the most initial hosts, and Raft groups. A lower bound is what its faults need, such as a quorum
+   * beside a lost host. An upper bound keeps the run short, or is the size for which a script's numbers hold.
+   */
   readonly hosts?: readonly [number, number];
   readonly groups?: readonly [number, number];
   /** Changes what the seed has drawn. */

@@ -91,7 +91,7 @@ export class Locks {
   async #inTime<T>(waiting: Promise<T>): Promise<T | undefined> {
     const settled = waiting.then(() => true);
     for (let healedMs = 0; !(await Promise.race([settled, this.#sim.pause(1000)]));) {
-      // A cluster that has lost its quorum for good grants no lock.
+      // A cluster that has permanently lost its quorum grants no lock.
       if (this.#sim.isOver && this.#sim.profile.has.recovery) return undefined;
       if (this.#sim.isOver) healedMs += 1000;
       if (healedMs > PROGRESS_MS) throw new Error('A waiter does not get the lock after healing');

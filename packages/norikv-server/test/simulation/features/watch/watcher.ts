@@ -186,7 +186,7 @@ export class Watcher {
       // Only the message tells this from a history that is too short.
       if (!message.includes('rollback')) oracle.checkCompacted(isHealed);
       // That upgrade first tries one node alone, and takes it back.
-      else if (!this.#sim.profile.has.fullStopUpgrade) throw new Error(`${this.#caller.name} is told of a rollback`);
+      else if (!this.#sim.profile.has.fullStopUpgrade) throw new Error(`${this.#caller.name} reports a rollback`);
       this.#sim.count('watch compacted');
       this.#cursor = undefined;
       this.#initial = true;

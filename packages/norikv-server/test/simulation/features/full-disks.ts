@@ -2,6 +2,7 @@
 
 import type { Rng } from 'nori-testkit';
 import { DATA_DIR, type SimulatedNode } from '../cluster/simulated-node.js';
+import type { Profile } from '../runner/profile.js';
 import type { Simulation } from '../runner/simulation.js';
 import type { Feature } from './feature.js';
 import { SPREAD } from './transactions/txn-invariants.js';
@@ -54,10 +55,13 @@ const fillDisks = async (sim: Simulation, rng: Rng): Promise<void> => {
   await sim.pause(BALLAST_MS);
 };
 
+/** As in a real node, the ballast holds many of the largest writes. */
+export const addBallast = ({ settings, has }: Profile): void => {
+  settings.ballastBytes = (has.largeValues ? 16 : 1) * 1024 * 1024;
+};
+
 export const fullDisks: Feature = {
   kind: 'fault',
-  configure(profile) {
-    profile.settings.ballastBytes = 1024 * 1024;
-  },
+  configure: addBallast,
   faults: [{ disksFilled: (sim, rng) => sim.whileIntact(() => fillDisks(sim, rng)) }],
 };

@@ -7,7 +7,7 @@ import type { SimulatedNode } from '../cluster/simulated-node.js';
 import type { Simulation } from '../runner/simulation.js';
 import { setMinorityWrong } from './clocks.js';
 import { atLeast, type Feature } from './feature.js';
-import { fillDisk } from './full-disks.js';
+import { addBallast, fillDisk } from './full-disks.js';
 import { corrupt } from './repair/corruption.js';
 
 /** The slowest case is a repair from a full node, which follows a backoff of up to 30 s. */
@@ -99,9 +99,7 @@ export const lastingFaults: Feature = {
   weight: 3,
   hosts: atLeast(3),
   groups: [1, 30],
-  configure(profile) {
-    profile.settings.ballastBytes = 1024 * 1024;
-  },
+  configure: addBallast,
   attach: (sim, rng) => ({ beforeHealing: () => checkLiveness(sim, rng) }),
   events: {
     rare: ['written despite faults', 'only read despite faults', 'no quorum for long', 'damaged beside other faults'],

@@ -57,7 +57,8 @@ export const leaderPlacement: Feature = {
   groups: atLeast(3),
   excludes: { replicationFactor: 'Its leader zones overrule the placement' },
   configure(profile, rng) {
-    profile.settings.leaderPlacement = rng.pick(['auto', 'gather']);
+    // `auto` does not gather that many groups.
+    profile.settings.leaderPlacement = rng.pick(profile.has.groupPerShard ? ['gather'] : ['auto', 'gather']);
   },
   attach: (sim, rng) => ({ fill: () => prepareLeaders(sim, rng, sim.plan.forMs), check: () => checkLeaders(sim) }),
 };

@@ -1,6 +1,7 @@
 // The interface between the transports (pipeline, unary RPC, REST) and the node. Operations are submitted synchronously
 // and results arrive on a sink by tag, so a frame of hundreds needs no promise or closure per operation.
 
+import type { GroupId } from '../domain/cluster/groups.js';
 import type { MemberId } from '../domain/cluster/hosts.js';
 import type { Holder } from '../domain/holders.js';
 import type { WriteIdentity, WriteOperation } from '../domain/kv/operation.js';
@@ -67,6 +68,8 @@ export interface TxnRequest<Body extends Txn = Txn>
   onQueued?: (() => void) | undefined;
   /** Set by forwarding, which acts on `NOT_LEADER` for any of the transaction's groups. */
   followsRedirects?: boolean;
+  /** Set by forwarding: the home that it has chosen for a transaction over several groups. Default: the highest. */
+  home?: GroupId | undefined;
   /**
    * Set by access control if the transaction may use a view. Undefined for root, a peer, or a caller without a token, who
    * may use anyone's view.

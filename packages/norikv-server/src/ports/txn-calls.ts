@@ -3,6 +3,7 @@
 import type { GroupId } from '../domain/cluster/groups.js';
 import type { Holder } from '../domain/holders.js';
 import type { RangeRecord } from '../domain/kv/command.js';
+import type { WriteIdentity } from '../domain/kv/operation.js';
 import type { Txn } from '../domain/kv/txn.js';
 import type { AttemptId, ResolveStep, Vote } from '../domain/txn/step.js';
 import type { ContendedKey } from './contention.js';
@@ -17,8 +18,13 @@ export interface PrepareRequest {
   /** The attempt has locked keys of other groups, so the prepare passes those that have not. */
   readonly holdsLocks: boolean;
   readonly holder?: Holder;
+  /** The request's, if another of its attempts may have the group as its home. */
+  readonly identity?: WriteIdentity | undefined;
   readonly timeoutMs: number;
 }
+
+/** `busy`: nothing was locked. `decided`: the part is prepared, but the group has the outcome of an earlier attempt. */
+export type PrepareResult = Vote | 'busy' | 'decided';
 
 export type Resolution = Omit<ResolveStep, 'kind'>;
 
@@ -48,7 +54,7 @@ export interface Decisions {
 /** What one node serves. Each call throws a `NodeError`, which is `NOT_LEADER` if another node leads the group. */
 export interface TxnCalls {
   /** After an error, the part may be prepared or may still become so. */
-  prepare(request: PrepareRequest): Promise<Vote | 'busy'>;
+  prepare(request: PrepareRequest): Promise<PrepareResult>;
   /** Returns once the resolves are applied. */
   resolve(group: GroupId, resolutions: readonly Resolution[]): Promise<void>;
   inquire(home: GroupId, inquiries: readonly Inquiry[]): Promise<Decisions>;

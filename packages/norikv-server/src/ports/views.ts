@@ -52,7 +52,7 @@ export interface TransactionViews extends ViewReader {
   pageIfUnchanged(query: ScanQuery, read: () => Promise<ScanPage | undefined>): Promise<ScanPage | undefined>;
   /**
    * Runs a transaction that has at least one check or write, and no reads. After `NOT_LEADER` it is forwarded
-   * to the leader of its home, which is the highest group of its keys.
+   * to the leader of its home.
    */
   commit(view: View, request: TxnRequest): Promise<TxnResult>;
 }

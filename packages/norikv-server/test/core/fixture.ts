@@ -184,7 +184,7 @@ const serviceOf = async (store: Store, clock: StoreEnvironment['clock'], groupCo
   });
   const forwarder = new RequestForwarder(service, clock, noopMeter);
   const alone = { peers: ALONE, leaders: locatorOf(ALONE, store.log, clock), remote: unused };
-  const txns = new CrossGroupTxns({ store, clock, meter: noopMeter, ...alone });
+  const txns = new CrossGroupTxns({ store, clock, meter: noopMeter, ...alone, forwardTxn: unused });
   const transactionViews = new TxnViews({
     store,
     clock,

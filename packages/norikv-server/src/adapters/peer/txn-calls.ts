@@ -76,7 +76,7 @@ const encoded = <T>(value: T, encode: (value: T, to: ByteWriter) => void): Uint8
 export const txnCaller = (peers: PeerCalls): ((nodeId: string) => MemberTxnCalls) => {
   const call = protobufCaller(PEER_CALLS.transactions, peers);
   return (nodeId) => ({
-    async prepare({ group, attempt, txn, mayWait, holdsLocks, holder = '', timeoutMs }) {
+    async prepare({ group, attempt, txn, mayWait, holdsLocks, holder = '', identity, timeoutMs }) {
       const request = {
         group,
         attempt: messageOf(attempt),
@@ -85,9 +85,15 @@ export const txnCaller = (peers: PeerCalls): ((nodeId: string) => MemberTxnCalls
         holdsLocks,
         holder,
         timeoutMs,
+        ...(identity && {
+          clientId: identity.clientId,
+          sequence: BigInt(identity.sequence),
+          ageMs: BigInt(identity.ageMs),
+        }),
       };
       const vote = await call(nodeId, 'prepare', request, timeoutMs + RESPONSE_SLACK_MS);
       if (vote.isBusy) return 'busy';
+      if (vote.isDecided) return 'decided';
       const stored = decodeVerdict(new ByteReader(vote.verdict));
       const verdict = vote.expiresAtMs === undefined ? stored : { ...stored, expiresAtMs: Number(vote.expiresAtMs) };
       return { group, term: Number(vote.term), index: Number(vote.index), verdict, bytes: vote.sizeBytes };
@@ -126,9 +132,20 @@ export const txnHandler = (calls: MemberTxnCalls): CallHandler =>
   protobufHandler(
     PEER_CALLS.transactions,
     {
-      async prepare({ group, attempt, txn, mayWait, holdsLocks, holder, timeoutMs }) {
+      async prepare({ group, attempt, txn, mayWait, holdsLocks, holder, timeoutMs, clientId, sequence, ageMs }) {
+        const identity = clientId
+          ? { clientId, sequence: Number(sequence), floor: 0, ageMs: Number(ageMs) }
+          : undefined;
         const part = { group: asGroupId(group), attempt: attemptOf(attempt), txn: decodeTxn(new ByteReader(txn)) };
-        const vote = await calls.prepare({ ...part, mayWait, holdsLocks, holder: holder || undefined, timeoutMs });
+        const vote = await calls.prepare({
+          ...part,
+          mayWait,
+          holdsLocks,
+          holder: holder || undefined,
+          identity,
+          timeoutMs,
+        });
+        if (vote === 'decided') return { isDecided: true };
         if (vote === 'busy') return { isBusy: true };
         const verdict = encoded(vote.verdict, encodeVerdict);
         const expiresAtMs = 'expiresAtMs' in vote.verdict ? BigInt(vote.verdict.expiresAtMs!) : undefined;

@@ -19,8 +19,9 @@ export type DoubtfulTxn =
 
 /**
  * Ends the transactions over several groups that were in progress at a backup's cut (docs/rules.md, 18): a prepared
- * part commits exactly if its home has the commit record. A home is the highest group of its transaction, so replays in
- * descending order find its records here.
+ * part commits exactly if its home has the commit record. A home is usually the highest group of its transaction, so
+ * replays in descending order seldom miss one. A missing home is only replayed, not settled, so two groups may be each
+ * other's homes.
  */
 export class PreparedTxns {
   readonly #backup: Backup;

@@ -134,7 +134,7 @@ export class ForwardedRequestHandler {
         return;
       }
       if (operation.kind === 'txn') {
-        const { txn, identity } = operation;
+        const { txn, identity, home } = operation;
         admitTxn(account, this.#node, {
           txn,
           identity,
@@ -142,6 +142,7 @@ export class ForwardedRequestHandler {
           cancelled: false,
           trace,
           followsRedirects: true,
+          home,
         }).then(
           (result) => resolve([{ kind: 'txn', result }]),
           (error: unknown) => resolve([{ kind: 'failed', error: asNodeError(error) }]),

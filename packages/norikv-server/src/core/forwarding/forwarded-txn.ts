@@ -12,7 +12,7 @@ import type { Attempts } from './write-attempts.js';
 export const firstKeyOf = ({ checks, reads, writes }: Txn): Uint8Array | undefined =>
   writes[0]?.key ?? checks[0]?.key ?? reads[0];
 
-/** A key of a transaction's highest group, which is its home. The transaction must not be empty. */
+/** A key of a transaction's highest group, which is its usual home. The transaction must not be empty. */
 export const homeKeyOf = ({ checks, reads, writes }: Txn, groupOf: (key: Uint8Array) => GroupId): Uint8Array =>
   [...writes.map(({ key }) => key), ...checks.map(({ key }) => key), ...reads].reduce((home, key) =>
     groupOf(key) > groupOf(home) ? key : home,
@@ -33,12 +33,15 @@ export class ForwardedTxn implements ForwardedRequest {
   readonly #request: TxnRequest<TxnMessage>;
   readonly #node: KvOperations;
   readonly #attempts: Attempts | undefined;
+  /** Undefined for the highest group, which the leader assumes. */
+  readonly #statedHome: GroupId | undefined;
   #resolve!: (result: TxnResult) => void;
   #reject!: (error: NodeError) => void;
 
   /** @param attempts undefined for a transaction without writes, which can be repeated freely */
-  constructor(request: TxnRequest<TxnMessage>, group: GroupId, node: KvOperations, attempts: Attempts | undefined) {
-    this.group = group;
+  constructor(request: TxnRequest<TxnMessage>, highest: GroupId, node: KvOperations, attempts: Attempts | undefined) {
+    this.group = request.home ?? highest;
+    this.#statedHome = this.group === highest ? undefined : this.group;
     // Thousands of polls may wait for one lock. They must not take the room that its release needs.
     this.operations = isLongPoll(request.txn) ? 0 : operationsOf(request.txn);
     this.clientId = request.identity?.clientId;
@@ -59,7 +62,7 @@ export class ForwardedTxn implements ForwardedRequest {
 
   async tryLocally(): Promise<NodeError | undefined> {
     const request = this.#request;
-    const { txn, deadlineMs, trace, holder } = request;
+    const { txn, deadlineMs, trace, holder, home } = request;
     const attempt: TxnRequest<TxnMessage> = {
       txn,
       identity: this.#attempts?.nextIdentity(),
@@ -67,6 +70,7 @@ export class ForwardedTxn implements ForwardedRequest {
       trace,
       holder,
       followsRedirects: true,
+      home,
       get cancelled() {
         return request.cancelled;
       },
@@ -83,7 +87,7 @@ export class ForwardedTxn implements ForwardedRequest {
 
   encode(timeoutMs: number): Uint8Array {
     const { txn, trace, holder } = this.#request;
-    const operation = { kind: 'txn', txn, identity: this.#attempts?.nextIdentity() } as const;
+    const operation = { kind: 'txn', txn, identity: this.#attempts?.nextIdentity(), home: this.#statedHome } as const;
     return encodeForwarded({ timeoutMs, holder, operation, traceparent: trace?.traceparent ?? '' });
   }
 

@@ -1,5 +1,6 @@
 import type { Clock } from 'nori-io';
 import type { Counter, Meter } from 'nori-observe';
+import { COUNTER_HOMES_LEVEL } from '../../domain/cluster/features.js';
 import type { GroupId } from '../../domain/cluster/groups.js';
 import type { Holder } from '../../domain/holders.js';
 import { isLongPoll, type TxnResult, txnBytes } from '../../domain/kv/txn.js';
@@ -7,6 +8,7 @@ import { isNeverForwarded, type TxnMessage } from '../../domain/kv/txn-message.j
 import { limitsOf, type MemoryLimits } from '../../domain/memory-limits.js';
 import { asNodeError, type NodeError } from '../../domain/node-error.js';
 import { encodeForwarded, type ForwardedResult } from '../../domain/peer-calls/forwarded-operation.js';
+import { hasIncrement } from '../../domain/txn/parts.js';
 import type { GroupPeers } from '../../ports/group-peers.js';
 import type {
   KvOperations,
@@ -22,6 +24,7 @@ import type { Trace } from '../../ports/trace.js';
 import { Refusals } from '../admission/refusals.js';
 import type { LeaderLocator } from '../leaders/leader-locator.js';
 import { proposalBytes } from '../proposals/proposal.js';
+import { BusyCounters } from './busy-counters.js';
 import { ForwardedPolls } from './forwarded-polls.js';
 import { ForwardedTxn, homeKeyOf } from './forwarded-txn.js';
 import { ForwardingBulkhead } from './forwarding-bulkhead.js';
@@ -36,11 +39,15 @@ export interface ForwardingDependencies {
   /** Whether the cluster has only one Raft group. */
   readonly hasOneGroup: boolean;
   readonly randomBytes: (length: number) => Uint8Array;
+  readonly featureLevel: () => number;
 }
 
 interface Forwarding {
   readonly loop: ForwardingLoop;
   readonly keys: IdempotencyKeys;
+  /** Undefined in a cluster with one group. */
+  readonly counters: BusyCounters | undefined;
+  readonly featureLevel: () => number;
   readonly groupOf: (key: Uint8Array) => GroupId;
 }
 
@@ -128,6 +135,10 @@ const deliver = (sink: ResultSink, tag: number, result: ForwardedResult | undefi
 
 const inTrace = (trace: Trace | undefined) => trace && { traceparent: trace.traceparent };
 
+/** A commit with ranges locks its keys in the home too, so no home would help it. */
+const mayChooseHome = ({ txn, home }: TxnRequest<TxnMessage>): boolean =>
+  home === undefined && txn.unchanged === undefined && hasIncrement(txn);
+
 const noop = (): undefined => {};
 
 /**
@@ -175,11 +186,14 @@ export class RequestForwarder implements KvOperations {
   }
 
   /** Enables forwarding. Until then every request is served locally. */
-  connect(peers: GroupPeers, { leaders, groupOf, hasOneGroup, randomBytes }: ForwardingDependencies): void {
+  connect(peers: GroupPeers, deps: ForwardingDependencies): void {
+    const { leaders, groupOf, hasOneGroup, randomBytes, featureLevel } = deps;
     const bulkhead = new ForwardingBulkhead(this.#limits, this.#clock, this.#refusals, hasOneGroup);
     this.#forwarding = {
       loop: new ForwardingLoop(leaders, peers, this.#clock, this.#forwarded, bulkhead),
       keys: new IdempotencyKeys(randomBytes),
+      counters: hasOneGroup ? undefined : new BusyCounters(this.#clock, groupOf),
+      featureLevel,
       groupOf,
     };
   }
@@ -269,15 +283,24 @@ export class RequestForwarder implements KvOperations {
     const forwarding = this.#forwarding;
     request.followsRedirects = true;
     if (forwarding === undefined || isNeverForwarded(request.txn)) return this.#node.txn(request);
+    const { counters, featureLevel } = forwarding;
+    if (counters === undefined || !mayChooseHome(request)) return this.#txn(request, forwarding);
+    return counters.during(request.txn, (group) => {
+      if (group !== undefined && featureLevel() >= COUNTER_HOMES_LEVEL) request.home = group;
+      return this.#txn(request, forwarding);
+    });
+  }
+
+  #txn(request: TxnRequest<TxnMessage>, forwarding: Forwarding): Promise<TxnResult> {
     const arrivedMs = this.#clock.monotonic();
     return this.#node.txn(request).catch((cause: unknown) => {
       const refusal = asNodeError(cause);
       if (!isRetryableRefusal(refusal)) throw refusal;
       const { txn, identity } = request;
-      const group = forwarding.groupOf(homeKeyOf(txn, forwarding.groupOf));
-      const assignKey = () => forwarding.keys.assign(group, txnBytes(txn));
+      const highest = forwarding.groupOf(homeKeyOf(txn, forwarding.groupOf));
+      const assignKey = () => forwarding.keys.assign(request.home ?? highest, txnBytes(txn));
       const attempts = txn.writes.length === 0 ? undefined : new Attempts(identity, arrivedMs, this.#clock, assignKey);
-      const forwarded = new ForwardedTxn(request, group, this.#node, attempts);
+      const forwarded = new ForwardedTxn(request, highest, this.#node, attempts);
       const forward = (): Promise<TxnResult> => {
         forwarding.loop.forward(forwarded, refusal);
         return forwarded.result;

@@ -61,6 +61,8 @@ export interface DecideProposal extends WithTxn {
   readonly step: DecideStep;
   /** The transaction with all its parts. */
   readonly whole: Txn;
+  /** The decision has begun or ceased to wait for locked keys. While it waits, it is not on its way to the log. */
+  readonly onWaiting?: ((isWaiting: boolean) => void) | undefined;
 }
 
 /** Proposed for a client. It keeps its place in the queue, and is subject to pacing and to the queue's byte limit. */

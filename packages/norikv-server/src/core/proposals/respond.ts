@@ -70,7 +70,7 @@ export const tooManyPrepared = (refusals: Refusals, where: string): NodeError =>
     `Too many transactions over several Raft groups are in progress ${where}. This one was not applied. Retry later.`,
   );
 
-const REFUSALS = {
+export const REFUSALS = {
   unknown: outcomeUnknown,
   below_floor: staleSequence,
   void: () =>

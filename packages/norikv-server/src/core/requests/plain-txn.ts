@@ -10,6 +10,7 @@ export class PlainTxn implements TxnRequest<TxnMessage> {
   readonly holder: TxnRequest['holder'];
   readonly user: string | undefined;
   followsRedirects: boolean;
+  home: TxnRequest['home'];
   onCancel: (() => void) | undefined;
   readonly #request: TxnRequest;
 
@@ -22,6 +23,7 @@ export class PlainTxn implements TxnRequest<TxnMessage> {
     this.holder = request.holder;
     this.user = request.user;
     this.followsRedirects = request.followsRedirects === true;
+    this.home = request.home;
     this.#request = request;
     request.onCancel = () => this.onCancel?.();
   }

@@ -306,6 +306,7 @@ export class GroupStateMachine {
   get dedup(): Pick<
     DedupTable,
     | 'recent'
+    | 'verdictOf'
     | 'reconsider'
     | 'inheritanceDueMs'
     | 'freeze'

@@ -59,6 +59,12 @@ export class Responder {
       return;
     }
     const { txn } = request;
+    const onWaiting = request.kind === 'decide' ? request.onWaiting : undefined;
+    let isWaiting = true;
+    const endWait = (): void => {
+      isWaiting = false;
+      onWaiting?.(false);
+    };
     this.#deps.waits.add({
       group,
       mode: 'write',
@@ -68,9 +74,16 @@ export class Responder {
       bytes: proposalBytes(request),
       deadlineMs: request.deadlineMs,
       isCancelled: () => isWithdrawn(request),
-      run: () => this.#deps.writes.write(group, request),
-      fail: (error) => failRequest(request, error),
+      run: () => {
+        endWait();
+        this.#deps.writes.write(group, request);
+      },
+      fail: (error) => {
+        endWait();
+        failRequest(request, error);
+      },
     });
+    if (isWaiting) onWaiting?.(true);
   }
 
   /** The log has refused an entry, or cannot confirm its commit. */

@@ -11,9 +11,11 @@ import { asNodeError, NodeError } from '../../domain/node-error.js';
 import {
   changesOfPart,
   mergeResults,
+  possibleHomesOf,
   type SplitTxn,
   type TxnPart,
   withinReadLimit,
+  withLast,
   writesInSeveralGroups,
 } from '../../domain/txn/parts.js';
 import {
@@ -25,15 +27,17 @@ import {
   type Vote,
 } from '../../domain/txn/step.js';
 import type { TxnRequest, WriteIdentity } from '../../ports/kv.js';
-import type { Decision, Decisions, Inquiry, PrepareRequest, TxnCalls } from '../../ports/txn-calls.js';
+import type { Decision, Decisions, Inquiry, PrepareRequest, PrepareResult, TxnCalls } from '../../ports/txn-calls.js';
 import { leaderChanged } from '../contention/locked-key-queue.js';
 import type { DecideProposal } from '../proposals/proposal.js';
 import { tooManyPrepared } from '../proposals/respond.js';
 import { resultOfOutcome, resultOfVerdict } from '../proposals/txn-result.js';
+import { PlainTxn } from '../requests/plain-txn.js';
 import type { TxnStore } from '../store/store.js';
 import { sleepUnref } from '../time/waiting.js';
 import { withVotedExpiry } from './refusal-expiry.js';
 import type { Resolver } from './resolver.js';
+import type { RunningRequests } from './running-requests.js';
 
 /** The longest that a transaction collects votes, whatever its deadline. */
 const TIMEOUT_MS = 20_000;
@@ -46,6 +50,8 @@ const FINAL: ReadonlySet<ErrorCodeName> = new Set([
   'RESOURCE_EXHAUSTED',
   'DEADLINE_EXCEEDED',
   'CORRUPTION',
+  'OUTCOME_UNKNOWN',
+  'STALE_SEQUENCE',
 ]);
 
 export interface CoordinatorDependencies extends SharedByUsers {
@@ -53,6 +59,9 @@ export interface CoordinatorDependencies extends SharedByUsers {
   readonly clock: Clock;
   readonly participants: Pick<TxnCalls, 'prepare'>;
   readonly resolver: Resolver;
+  readonly requests: RunningRequests;
+  /** Takes a transaction to the leader of its home. */
+  readonly forwardTxn: (request: TxnRequest) => Promise<TxnResult>;
 }
 
 /** What the commit of a callback transaction may add. It has at most one of these. */
@@ -78,10 +87,37 @@ interface Attempt extends CommitInView {
   readonly asked: Set<GroupId>;
   /** The position in `parts` of the lowest participant that was busy, in this attempt or an earlier one. */
   busyAt: number | undefined;
+  /** The groups that other attempts of the request may have as their home. */
+  readonly otherHomes: readonly GroupId[];
+  /** Takes the attempt out of the {@link RunningRequests}. */
+  endRequest: (() => void) | undefined;
+  /** A participant has asked about the attempt, so it must not wait below its locks. */
+  mustYield: boolean;
+  /** Ends the attempt. Set while its decision waits for keys below its locks. */
+  giveUp: (() => void) | undefined;
+}
+
+/** `busy`: a participant's keys were locked. `yielded`: the decision gave up waiting for the home's keys. */
+type AttemptEnd = TxnResult | NodeError | 'busy' | 'yielded';
+
+/** A participant has the request's outcome, because it was the home of an earlier attempt. */
+class DecidedElsewhere extends Error {
+  readonly home: GroupId;
+
+  constructor(home: GroupId) {
+    super(`Raft group ${home} has decided the transaction.`);
+    this.home = home;
+  }
 }
 
 /** Whether a prepare waits for locked keys. Otherwise it responds `busy`. */
 type Waiting = Pick<PrepareRequest, 'mayWait'>;
+
+/** The home's keys are locked like the others, and its last part is empty. */
+const lockingAll = ({ parts, layout }: SplitTxn, home: GroupId): SplitTxn => ({
+  parts: [...parts, { group: home, txn: NO_KEYS }],
+  layout,
+});
 
 /** A retry grows older while its votes are collected. */
 const agedBy = (identity: WriteIdentity | undefined, elapsedMs: number): WriteIdentity | undefined =>
@@ -138,8 +174,8 @@ const orThrow = (result: TxnResult | NodeError): TxnResult => {
  * logs one after the other is not enough: a check may fail in the second group when the first has applied its writes,
  * a reader may see one half, and a crash may leave it so. Two-phase commit prevents that, but a coordinator that keeps
  * its decision in memory leaves the keys locked when it dies. So the decision is an entry in the log of one of the
- * groups, the *home*, whose leader coordinates. The home is the group with the highest ID. The others are
- * *participants*, and a *part* is what the transaction checks, reads and writes in one group.
+ * groups, the *home*, whose leader coordinates. The home is the group with the highest ID, or that of a busy
+ * counter. The others are *participants*, and a *part* is what the transaction checks, reads and writes in one group.
  *
  * For example, a transfer debits `a` in group 3 and credits `b` in group 7. The leader of 7 asks 3 to prepare. Group 3
  * locks `a`, computes its new value without storing it there, and votes yes. One entry in 7 then writes `b` and a
@@ -168,8 +204,9 @@ const orThrow = (result: TxnResult | NodeError): TxnResult => {
  * A transaction with ranges prepares the home's part too, validates the ranges under all its locks, and decides with
  * an empty part (docs/rules.md, 21).
  *
- * With the highest group as home, retries find the same one, and a restore needs one descending pass. High groups
- * coordinate more in return.
+ * A counter's group can be below the participants, so its decision waits out of order. It does so only until a
+ * participant asks about the attempt, because a request waits for its locks. The next attempt then prepares the home's
+ * part too, in order. A retry may get another home, so the prepares of each possible home look for its attempts there.
  *
  * Invariants:
  *
@@ -179,8 +216,8 @@ const orThrow = (result: TxnResult | NodeError): TxnResult => {
  */
 export class Coordinator {
   readonly #deps: CoordinatorDependencies;
-  /** The names of the running attempts. */
-  readonly #running = new Set<string>();
+  /** By name. */
+  readonly #running = new Map<string, Attempt>();
   readonly #heldParts: Holdings;
   readonly #heldBytes: Holdings;
   #counter = 0;
@@ -197,28 +234,38 @@ export class Coordinator {
    * Runs a transaction that has writes, or is the commit of a callback transaction.
    * @throws NodeError, which is `NOT_LEADER` only about the home
    */
-  async run(request: TxnRequest, split: SplitTxn, { validate, failure }: CommitInView = {}): Promise<TxnResult> {
+  async run(request: TxnRequest, split: SplitTxn, inView: CommitInView = {}): Promise<TxnResult> {
     const { store, clock } = this.#deps;
     const { txn, identity, holder } = request;
-    const home = split.parts.at(-1)!.group;
+    const { validate } = inView;
+    const highest = split.parts.at(-1)!.group;
+    const homes = validate === undefined ? possibleHomesOf(split) : [highest];
+    const home = homes.find((group) => group === request.home) ?? highest;
+    const otherHomes = identity === undefined ? [] : homes.filter((group) => group !== home);
+    // The check may have failed because the request has committed in another home, which only a prepare finds out.
+    const failure = otherHomes.length === 0 ? inView.failure : undefined;
     let { parts, layout } = split;
-    if (validate !== undefined) parts = [...split.parts, { group: home, txn: NO_KEYS }];
+    if (validate !== undefined) ({ parts } = lockingAll(split, home));
     else if (failure !== undefined) {
       parts = [{ group: home, txn: NO_KEYS }];
       layout = layoutOfOneVote(layout.checks.length, layout);
+    } else if (home !== highest) {
+      const homeAt = parts.findIndex(({ group }) => group === home);
+      ({ parts, layout } = withLast(split, homeAt));
     }
+    const partCount = parts.length;
     const arrivedMs = clock.monotonic();
     const bytes = txnBytes(txn);
     const { coordinatedParts, coordinatedBytes } = limitsOf(this.#deps);
     if (
-      (this.#parts >= coordinatedParts && !this.#heldParts.fitsReserve(holder, parts.length)) ||
+      (this.#parts >= coordinatedParts && !this.#heldParts.fitsReserve(holder, partCount)) ||
       (this.#bytes > coordinatedBytes && !this.#heldBytes.fitsReserve(holder, bytes))
     ) {
       throw tooManyPrepared(this.#deps.store.refusals, 'on its coordinating node');
     }
-    this.#parts += parts.length;
+    this.#parts += partCount;
     this.#bytes += bytes;
-    this.#heldParts.add(holder, parts.length);
+    this.#heldParts.add(holder, partCount);
     this.#heldBytes.add(holder, bytes);
     try {
       // A single participant is waited for at once.
@@ -233,25 +280,62 @@ export class Coordinator {
         const refusal = store.writes.readOnlyReason(home);
         if (refusal !== undefined) throw refusal;
         const id = { home, term, counter: ++this.#counter };
-        const attempt: Attempt = { id, request, parts, layout, validate, failure, arrivedMs, asked: new Set(), busyAt };
+        const attempt: Attempt = {
+          id,
+          request,
+          parts,
+          layout,
+          validate,
+          failure,
+          arrivedMs,
+          asked: new Set(),
+          busyAt,
+          otherHomes,
+          endRequest: undefined,
+          mustYield: false,
+          giveUp: undefined,
+        };
         const result = await this.#attempt(attempt);
+        if (result === 'yielded') {
+          ({ parts, layout } = lockingAll(split, home));
+          busyAt = 0;
+          continue;
+        }
         if (result !== 'busy') return orThrow(result);
         globalThis.NORI_CHECKS &&
           mustAscend('each further attempt begins at a lower group', attempt.busyAt! + 1, busyAt ?? parts.length);
         busyAt = attempt.busyAt;
       }
+    } catch (error) {
+      if (!(error instanceof DecidedElsewhere)) throw error;
+      return await this.#outcomeIn(error.home, request, arrivedMs);
     } finally {
-      this.#parts -= parts.length;
+      this.#parts -= partCount;
       this.#bytes -= bytes;
-      this.#heldParts.add(holder, -parts.length);
+      this.#heldParts.add(holder, -partCount);
       this.#heldBytes.add(holder, -bytes);
     }
   }
 
-  async #attempt(attempt: Attempt): Promise<TxnResult | NodeError | 'busy'> {
+  /** Repeats the request in the group that has its outcome. */
+  async #outcomeIn(home: GroupId, request: TxnRequest, arrivedMs: number): Promise<TxnResult> {
+    const { clock, forwardTxn } = this.#deps;
+    const identity = agedBy(request.identity, clock.monotonic() - arrivedMs);
+    try {
+      return await forwardTxn(Object.assign(new PlainTxn(request), { home, identity }));
+    } catch (cause) {
+      const error = asNodeError(cause);
+      throw error.code === 'NOT_LEADER' ? leaderChanged(home) : error;
+    }
+  }
+
+  async #attempt(attempt: Attempt): Promise<AttemptEnd> {
     globalThis.NORI_CHECKS &&
       mustHold('no two attempts have one name', !this.#running.has(nameOf(attempt.id)), attempt.id.counter);
-    this.#running.add(nameOf(attempt.id));
+    this.#running.set(nameOf(attempt.id), attempt);
+    if (attempt.otherHomes.length > 0) {
+      attempt.endRequest = this.#deps.requests.add(attempt.id.home, attempt.request.identity!);
+    }
     let votes: Vote[] | 'busy';
     let isDeciding = false;
     try {
@@ -341,21 +425,23 @@ export class Coordinator {
 
   async #prepare(attempt: Attempt, { group, txn }: TxnPart, { mayWait }: Waiting): Promise<Vote | 'busy'> {
     const { participants, clock } = this.#deps;
-    const { id, request, arrivedMs, asked } = attempt;
+    const { id, request, arrivedMs, asked, otherHomes } = attempt;
     this.#checkWanted(attempt);
     const timeoutMs = Math.max(1, Math.ceil(Math.min(request.deadlineMs, arrivedMs + TIMEOUT_MS) - clock.monotonic()));
     const holdsLocks = mayWait && asked.size > 0;
     globalThis.NORI_CHECKS && mustHold('a group is prepared again only after its release', !asked.has(group), group);
-    globalThis.NORI_CHECKS && mustAscend('the home is the highest group of a transaction', group, id.home);
     asked.add(group);
+    const { holder } = request;
+    const identity = otherHomes.includes(group) ? agedBy(request.identity, clock.monotonic() - arrivedMs) : undefined;
+    let vote: PrepareResult;
     try {
-      const { holder } = request;
-      const vote = await participants.prepare({ group, attempt: id, txn, mayWait, holdsLocks, holder, timeoutMs });
-      if (vote === 'busy') asked.delete(group);
-      return vote;
+      vote = await participants.prepare({ group, attempt: id, txn, mayWait, holdsLocks, holder, identity, timeoutMs });
     } catch (error) {
       throw notPrepared(group, error);
     }
+    if (vote === 'decided') throw new DecidedElsewhere(group);
+    if (vote === 'busy') asked.delete(group);
+    return vote;
   }
 
   #isInTerm({ home, term }: AttemptId): boolean {
@@ -385,22 +471,34 @@ export class Coordinator {
   }
 
   /** A rejection is logged too. Otherwise a delayed copy of the request could commit after its caller was told. */
-  #decide(attempt: Attempt, votes: readonly Vote[]): Promise<TxnResult | NodeError> {
+  #decide(attempt: Attempt, votes: readonly Vote[]): Promise<AttemptEnd> {
     const { store, clock } = this.#deps;
     const { id, request, parts, arrivedMs } = attempt;
     globalThis.NORI_CHECKS &&
       mustHold('a decision is proposed while its attempt runs', this.#running.has(nameOf(id)), id.counter);
     globalThis.NORI_CHECKS && mustHaveAllVotes(attempt, votes);
     let hasFailed = false;
+    let hasYielded = false;
     return new Promise((respond) => {
       const applied = (outcome: Outcome): void => {
         this.#conclude(attempt);
         respond(resultOfOutcome(request.txn, withVotedExpiry(outcome, write.step)));
       };
       const failed = (error: NodeError): void => {
+        if (hasYielded) return;
         hasFailed = true;
         void this.#untilDecided(id).then(() => this.#conclude(attempt));
         respond(error);
+      };
+      const giveUp = (): void => {
+        attempt.giveUp = undefined;
+        hasYielded = true;
+        this.#conclude(attempt);
+        respond('yielded');
+      };
+      const onWaiting = (isWaiting: boolean): void => {
+        attempt.giveUp = isWaiting && !hasFailed && !hasYielded ? giveUp : undefined;
+        if (attempt.mustYield) attempt.giveUp?.();
       };
       const write: DecideProposal = {
         kind: 'decide',
@@ -413,7 +511,8 @@ export class Coordinator {
         trace: request.trace,
         caller: request,
         // A decision that has failed and then met a lock must not be proposed again: its attempt may have been aborted.
-        precondition: () => !hasFailed,
+        precondition: () => !hasFailed && !hasYielded,
+        onWaiting: votes.some(({ group }) => group > id.home) ? onWaiting : undefined,
         onOutcome: applied,
         fail: failed,
       };
@@ -454,7 +553,7 @@ export class Coordinator {
     this.#abort(attempt);
   }
 
-  #abort({ id, asked, leaveGate }: Attempt): void {
+  #abort({ id, asked, leaveGate, endRequest }: Attempt): void {
     globalThis.NORI_CHECKS &&
       mustHold(
         'no part is aborted that a commit record names',
@@ -466,14 +565,23 @@ export class Coordinator {
         id.counter,
       );
     leaveGate?.();
+    endRequest?.();
     this.#running.delete(nameOf(id));
     for (const group of asked) this.#deps.resolver.abort(group, id);
+  }
+
+  #yield(id: AttemptId): void {
+    const attempt = this.#running.get(nameOf(id));
+    if (attempt === undefined) return;
+    attempt.mustYield = true;
+    attempt.giveUp?.();
   }
 
   /** See {@link TxnCalls.inquire}. */
   async inquire(home: GroupId, inquiries: readonly Inquiry[]): Promise<Decisions> {
     const { store } = this.#deps;
     const term = store.log.leaderTerm(home) ?? (await store.awaitLeadership(home));
+    for (const { attempt } of inquiries) this.#yield(attempt);
     await store.reads.barrier(home);
     const table = store.settledMachine(home)?.txns;
     if (table === undefined || store.log.leaderTerm(home) !== term) throw leaderChanged(home);

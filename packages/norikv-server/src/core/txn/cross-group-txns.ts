@@ -18,6 +18,7 @@ import { LeaderCalls } from './leader-calls.js';
 import { INQUIRE_AFTER_MS, Participant } from './participant.js';
 import { PreparedRoom } from './prepared-room.js';
 import { Resolver } from './resolver.js';
+import { RunningRequests } from './running-requests.js';
 import { resolveGroups, SharedResolveCalls } from './shared-resolve-calls.js';
 
 const TICK_MS = 100;
@@ -32,6 +33,8 @@ export interface CrossGroupTxnsDependencies extends SharedByUsers {
   readonly meter: Meter;
   /** The calls of another node. */
   readonly remote: (nodeId: string) => MemberTxnCalls;
+  /** Takes a transaction to the leader of its home, which may be this node. */
+  readonly forwardTxn: (request: TxnRequest) => Promise<TxnResult>;
 }
 
 /**
@@ -72,6 +75,7 @@ export class CrossGroupTxns {
     };
     const calls = new LeaderCalls(leaders, callsOf);
     const preparedBytes = (): number => this.#preparedBytes;
+    const requests = new RunningRequests();
     this.leaderCalls = calls;
     this.#store = store;
     this.#clock = clock;
@@ -81,11 +85,13 @@ export class CrossGroupTxns {
       clock,
       participants: calls,
       resolver: this.#resolver,
+      requests,
+      forwardTxn: deps.forwardTxn,
       memoryLimits,
       holders,
     });
     this.#room = new PreparedRoom({ store, preparedBytes, memoryLimits, holders });
-    this.#participant = new Participant({ store, clock, homes: calls, leaders, room: this.#room });
+    this.#participant = new Participant({ store, clock, homes: calls, leaders, room: this.#room, requests });
     this.contention = new ContentionMonitor(deps);
     this.calls = {
       prepare: (request) => this.#participant.prepare(request),

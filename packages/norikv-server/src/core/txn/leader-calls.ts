@@ -1,7 +1,6 @@
 import type { GroupId } from '../../domain/cluster/groups.js';
 import type { RangeRecord } from '../../domain/kv/command.js';
-import type { Vote } from '../../domain/txn/step.js';
-import type { Decisions, Inquiry, PrepareRequest, Resolution, TxnCalls } from '../../ports/txn-calls.js';
+import type { Decisions, Inquiry, PrepareRequest, PrepareResult, Resolution, TxnCalls } from '../../ports/txn-calls.js';
 import type { LeaderLocator } from '../leaders/leader-locator.js';
 
 /** Sends each call to the leader of its group. Retries are left to the caller. */
@@ -15,7 +14,7 @@ export class LeaderCalls implements TxnCalls {
     this.#callsOf = callsOf;
   }
 
-  prepare(request: PrepareRequest): Promise<Vote | 'busy'> {
+  prepare(request: PrepareRequest): Promise<PrepareResult> {
     return this.#leaders.call(request.group, (nodeId) => this.#callsOf(nodeId).prepare(request));
   }
 

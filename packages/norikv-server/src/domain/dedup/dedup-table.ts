@@ -169,16 +169,27 @@ export class DedupTable {
    * and the entry replayed on top of it.
    */
   admit(identity: WriteIdentity, timeMs: number): DedupVerdict {
-    const { clientId, sequence, floor, ageMs } = identity;
+    const { clientId, floor } = identity;
+    const client = this.#find(clientId);
+    const verdict = this.#verdictFor(client, identity, timeMs);
+    if (verdict === 'new' && client === undefined) this.#add(clientId, floor, timeMs);
+    return verdict;
+  }
+
+  /** What {@link admit} would decide. Changes nothing. */
+  verdictOf(identity: WriteIdentity, timeMs: number): DedupVerdict {
+    return this.#verdictFor(this.#find(identity.clientId), identity, timeMs);
+  }
+
+  #verdictFor(client: ClientRecord | undefined, identity: WriteIdentity, timeMs: number): DedupVerdict {
+    const { clientId, sequence, ageMs } = identity;
     const isRetry = ageMs > 0;
     const firstSentMs = timeMs - ageMs;
-    const client = this.#find(clientId);
     const found = client?.outcomes.get(sequence) ?? this.inheritance?.table.responseTo(identity, timeMs);
     if (found !== undefined) return found;
     if (client === undefined) {
       if (sequence <= this.#evictedSequenceOf(clientId)) return 'unknown';
       if (isRetry && firstSentMs <= this.#watermarkMs) return 'unknown';
-      this.#add(clientId, floor, timeMs);
       return 'new';
     }
     if (sequence < client.floor) return 'below_floor';

@@ -1,6 +1,7 @@
 // The encoding of a forwarded request and its results (docs/formats/peer-call.md).
 
 import { decodeTxnRequest, ERROR_TABLE, encodeTxnRequest, errorCodeName } from 'norikv-protocol';
+import { asGroupId, type GroupId } from '../cluster/groups.js';
 import { ByteReader } from '../codec/byte-reader.js';
 import { readText, writeText } from '../codec/byte-text.js';
 import { ByteWriter } from '../codec/byte-writer.js';
@@ -14,7 +15,7 @@ import type { Version } from '../kv/version.js';
 import { type LeaderHint, NodeError } from '../node-error.js';
 import { readEntries, readExpiries, writeEntries, writeExpiries } from './scan-entries.js';
 
-const KIND = { get: 0, write: 1, scan: 2, txn: 3, readOnlyTxn: 4, txnInView: 5 } as const;
+const KIND = { get: 0, write: 1, scan: 2, txn: 3, readOnlyTxn: 4, txnInView: 5, withHome: 6 } as const;
 const FLAG = { delete: 1, ifAbsent: 2, ifVersion: 4 } as const;
 const LOCK_FLAG = { leave: 1, mayReturn: 2 } as const;
 const RESULT = { value: 0, absent: 1, written: 2, failed: 3, page: 4, pageWithExpiry: 5, txn: 6, count: 7 } as const;
@@ -53,6 +54,8 @@ interface ForwardedTransaction {
   readonly kind: 'txn';
   readonly txn: TxnMessage;
   readonly identity: WriteIdentity | undefined;
+  /** Only if it is not the highest group. It needs feature level 16. */
+  readonly home?: GroupId | undefined;
 }
 
 export interface ForwardedOperation {
@@ -181,6 +184,10 @@ export const encodeForwarded = ({
   to.varint(timeoutMs);
   writeText(holder, to);
   writeText(traceparent, to);
+  if (operation.kind === 'txn' && operation.home !== undefined) {
+    to.u8(KIND.withHome);
+    to.varint(operation.home);
+  }
   if (operation.kind === 'txn' && usesView(operation.txn)) {
     to.u8(KIND.txnInView);
     writeIdentity(operation.identity, to);
@@ -218,7 +225,9 @@ export const decodeForwarded = (bytes: Uint8Array): ForwardedOperation => {
   const traceparent = readText(from);
   const sent = holder === '' ? { timeoutMs } : { timeoutMs, holder };
   const common = traceparent === '' ? sent : { ...sent, traceparent };
-  const kind = from.u8();
+  const first = from.u8();
+  const home = first === KIND.withHome ? { home: asGroupId(from.varint()) } : undefined;
+  const kind = home === undefined ? first : from.u8();
   if (kind === KIND.get || kind === KIND.scan) {
     const consistency = CONSISTENCIES[from.u8()];
     if (consistency === undefined) throw new RangeError('unknown consistency level');
@@ -233,10 +242,10 @@ export const decodeForwarded = (bytes: Uint8Array): ForwardedOperation => {
     if (kind === KIND.txn && from.remaining > 0) txn = { ...txn, lock: readLock(from) };
     else if (from.remaining > 0 && CONSISTENCIES[from.u8()] === 'lease') txn = { ...txn, consistency: 'lease' };
     if (kind === KIND.readOnlyTxn && txn.writes.length > 0) throw new RangeError('a read-only transaction has writes');
-    return { ...common, operation: { kind: 'txn', txn, identity } };
+    return { ...common, operation: { kind: 'txn', txn, identity, ...home } };
   }
   if (kind === KIND.txnInView) {
-    return { ...common, operation: { kind: 'txn', identity: readIdentity(from), txn: readTxnRequest(from) } };
+    return { ...common, operation: { kind: 'txn', identity: readIdentity(from), txn: readTxnRequest(from), ...home } };
   }
   if (kind !== KIND.write) throw new RangeError(`unknown operation kind ${kind}`);
   const identity = readIdentity(from);
@@ -253,7 +262,7 @@ export const isForwardedRead = (bytes: Uint8Array): boolean => {
   from.blob();
   from.blob();
   const kind = from.u8();
-  return kind !== KIND.write && kind !== KIND.txn && kind !== KIND.txnInView;
+  return kind !== KIND.write && kind !== KIND.txn && kind !== KIND.txnInView && kind !== KIND.withHome;
 };
 
 const writeError = (error: NodeError, to: ByteWriter): void => {

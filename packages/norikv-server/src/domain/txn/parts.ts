@@ -24,7 +24,7 @@ export interface TxnPart {
 }
 
 export interface SplitTxn {
-  /** By ascending group. The last one is the home. */
+  /** By ascending group. */
   readonly parts: readonly TxnPart[];
   readonly layout: TxnLayout;
 }
@@ -68,6 +68,22 @@ export const splitTxn = (txn: Txn, groupOf: (key: Uint8Array) => GroupId): Split
   }
   return { parts, layout };
 };
+
+/** Moves the part at this position to the end, where a decision has the home's. */
+export const withLast = ({ parts, layout }: SplitTxn, at: number): SplitTxn => {
+  const moved = (list: readonly number[]): number[] =>
+    list.map((part) => (part === at ? parts.length - 1 : part > at ? part - 1 : part));
+  return {
+    parts: [...parts.toSpliced(at, 1), parts[at]!],
+    layout: { checks: moved(layout.checks), reads: moved(layout.reads), writes: moved(layout.writes) },
+  };
+};
+
+export const hasIncrement = ({ writes }: Txn): boolean => writes.some(({ kind }) => kind === 'increment');
+
+/** The groups that may be the home of a transaction without ranges, ascending (docs/rules.md, 18). */
+export const possibleHomesOf = ({ parts }: SplitTxn): GroupId[] =>
+  parts.filter(({ txn }, at) => at === parts.length - 1 || hasIncrement(txn)).map(({ group }) => group);
 
 const phaseOf = ({ reason }: Rejection): number => (reason === 'check' ? 0 : reason === 'reads_too_large' ? 2 : 1);
 

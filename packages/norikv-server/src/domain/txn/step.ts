@@ -30,7 +30,7 @@ export interface PartResult {
 
 export interface Vote extends PreparePosition, PartResult {}
 
-/** The part that has each check, read and write of a transaction. Parts are numbered by ascending group. */
+/** The part that has each check, read and write of a transaction. Parts are numbered like the votes. */
 export interface TxnLayout {
   readonly checks: readonly number[];
   readonly reads: readonly number[];

@@ -38,7 +38,7 @@ const openSource = async () => {
   const layout = { checks: [0], reads: [], writes: [0, 1] };
   await source.write({ ...partOf(`${high}decided`), step: { kind: 'decide', attempt, layout, votes } });
   const rows = { [`${low}decided`]: 'new 2.4 0', [`${low}undecided`]: 'old 2.3 0', [`${high}decided`]: 'new 2.3 0' };
-  return Object.assign(source, { low, group: group!, home: home!, rows });
+  return Object.assign(source, { low, high, group: group!, home: home!, rows });
 };
 
 /** Claims that the groups are so large that each is replayed on its own. */
@@ -69,6 +69,30 @@ test.each([GROUPS, 9])('shares of %i groups have whole transactions, also withou
   expect(plan.groups[0].filter((id) => !plan.groups.at(-1).includes(id))).not.toEqual([]);
   expect((await restoreAll(reader, plan)).rows).toEqual(source.rows);
 });
+
+test.each([GROUPS, 9])(
+  "shares of %i groups settle two groups that are each other's homes (rule 18)",
+  async (groupCount) => {
+    await using source = await openSource();
+    const { low, high, group: home, home: group } = source;
+    const attempt = { home, term: 2, counter: 3 };
+    const write = (step, key) =>
+      source.write({ identity: undefined, operations: [], txn: txnOf({ writes: [putOf(key, 'new')] }), step });
+    const { term, index, verdict } = await write({ kind: 'prepare', attempt }, `${high}order`);
+    await write({ kind: 'prepare', attempt: { ...attempt, counter: 4 } }, `${high}undecided`);
+    const layout = { checks: [], reads: [], writes: [0, 1] };
+    await write(
+      { kind: 'decide', attempt, layout, votes: [{ group, term, index, verdict, bytes: 0 }] },
+      `${low}counter`,
+    );
+    const rows = { ...source.rows, [`${high}order`]: `new 2.${index} 0`, [`${low}counter`]: 'new 2.6 0' };
+    const reader = oneByOne(source);
+    for (const members of ['a', 'a,b,c,d,e,f']) {
+      const plan = await planOf(reader, { members: nodesOf(members), groupCount });
+      expect((await restoreAll(reader, plan)).rows).toEqual(rows);
+    }
+  },
+);
 
 test('an export has whole transactions, also if its prefix selects only a participant', async () => {
   await using source = await openSource();

@@ -5,10 +5,59 @@ const failover = testsOf('wiring/txn-failover.integration');
 const oneStore = testsOf('core/txn/cross-group.integration');
 const wide = testsOf('wiring/wide-txns.integration');
 const shared = testsOf('core/txn/shared-resolve-calls');
+const counters = testsOf('wiring/busy-counters.integration');
 const formats = testsOf('domain/txn/formats');
 const restore = testsOf('backup/restore/prepared-txns');
 
 export const TWO_PHASE_COMMIT_MUTANTS: readonly DirectedMutant[] = [
+  directed(
+    'prepare-ignores-an-outcome',
+    counters('gets the original result'),
+    'A retry with another home is applied again.',
+    patch('core/txn/participant', "if (typeof finding === 'object') return 'decided';", ''),
+  ),
+  directed(
+    'prepare-ignores-the-floor',
+    counters('is refused below the floor'),
+    'A delayed copy with another home is applied after its outcome was dropped.',
+    patch('core/txn/participant', " || finding === 'below_floor'", ''),
+  ),
+  directed(
+    'prepare-ignores-an-eviction',
+    counters('may have evicted the result'),
+    'A retry with another home is applied although the first may have evicted its outcome.',
+    patch('core/txn/participant', "finding === 'unknown' || ", ''),
+  ),
+  directed(
+    'prepare-ignores-a-running-attempt',
+    counters('while that attempt still runs'),
+    'Two attempts of one request commit in different homes.',
+    patch('core/txn/participant', 'requests.has(group, identity) ?', 'false ?'),
+  ),
+  directed(
+    'rejection-beside-another-home',
+    counters('the commit itself has broken'),
+    'The retry of a committed callback is rejected without a prepare, so its function runs again.',
+    patch('core/txn/coordinator', 'otherHomes.length === 0 ? inView.failure : undefined', 'inView.failure'),
+  ),
+  directed(
+    'decision-waits-below-its-locks',
+    counters('gives way to one that waits'),
+    'Attempts with different homes deadlock.',
+    patch('core/txn/coordinator', 'for (const { attempt } of inquiries) this.#yield(attempt);', ''),
+  ),
+  directed(
+    'decision-proposed-after-yielding',
+    counters('gives way to one that waits'),
+    'A decision that has given up waiting commits after its attempt was aborted.',
+    patch('core/txn/coordinator', '!hasFailed && !hasYielded,', '!hasFailed,'),
+  ),
+  directed(
+    'counter-home-beside-an-old-node',
+    counters('below level 16'),
+    'A counter is a home while a participant may ignore the idempotency key.',
+    patch('core/forwarding/request-forwarder', ' && featureLevel() >= COUNTER_HOMES_LEVEL', ''),
+  ),
   directed(
     'unreadable-prepare-throws',
     testsOf('core/store/unreadable')('an unreadable key fails'),

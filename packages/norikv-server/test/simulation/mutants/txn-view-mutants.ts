@@ -340,7 +340,7 @@ export const TXN_VIEW_MUTANTS: readonly DirectedMutant[] = [
     'home-unlocked',
     views('the locks of its home'),
     "The home's part is not prepared before the validation.",
-    patch(COORDINATOR, '[...split.parts, { group: home, txn: NO_KEYS }]', 'split.parts'),
+    patch(COORDINATOR, '({ parts } = lockingAll(split, home));', '{}'),
   ),
   directed(
     'ignore-locks',

@@ -6,7 +6,7 @@ import { dataGroups, leaderOf } from '../../cluster/replicas.js';
 import type { SimulatedNode } from '../../cluster/simulated-node.js';
 import type { Simulation } from '../../runner/simulation.js';
 import type { Feature } from '../feature.js';
-import { COUNTERS, SPREAD } from './txn-invariants.js';
+import { COUNTERS, SPREAD, STOCKS } from './txn-invariants.js';
 
 /** After healing, the last transaction has ended everywhere within this time. */
 const SETTLE_MS = 60_000;
@@ -14,6 +14,8 @@ const STEP_WAIT_MS = 1_000;
 const DELAYS = 8;
 const CONTENDERS = 12;
 const ROUNDS_MAX = 5;
+const ORDERERS = 6;
+const ORDERS_EACH = 4;
 
 /** Right after a step of the protocol is applied, the leader of that group or of the home crashes or is cut off. */
 const stepInterrupted = async (sim: Simulation, rng: Rng): Promise<void> => {
@@ -84,6 +86,22 @@ const stepsDelayed = async (sim: Simulation, rng: Rng): Promise<void> => {
   }
 };
 
+/** A counter is busy on one node and not on the others, so that retries change their home. Meanwhile a leader fails. */
+const counterContended = async (sim: Simulation, rng: Rng): Promise<void> => {
+  const [key, node] = [rng.pick(STOCKS), rng.pick(sim.nodes)];
+  sim.log(`${node.nodeId} gets a burst of transactions that increment ${key}`);
+  const keepOrdering = async (own: Rng): Promise<void> => {
+    const caller = sim.newCaller('forwarded');
+    for (let left = ORDERS_EACH; left > 0; left--) {
+      caller.prefer(key, node.nodeId);
+      await sim.transactions!.invariants.order(caller, own, key);
+    }
+  };
+  for (let left = ORDERERS; left > 0; left--) sim.background(keepOrdering(rng.fork()));
+  await sim.pause(rng.range(5, 100));
+  if (rng.chance(0.5)) await stepInterrupted(sim, rng);
+};
+
 /** For a healed cluster. @throws Error unless all of many transfers on the same accounts get their result */
 export const checkContention = async (sim: Simulation, rng: Rng): Promise<void> => {
   const transfer = async (): Promise<boolean> => {
@@ -124,12 +142,12 @@ export const crossGroup: Feature = {
   kind: 'workload',
   weight: 2,
   needs: ['transactions'],
-  faults: [{ stepInterrupted, decisionsDelayed, stepsDelayed }],
+  faults: [{ stepInterrupted, decisionsDelayed, stepsDelayed, counterContended }],
   events: {
     common: ['contention checked'],
     rare: [
       ...['part committed', 'part aborted', 'request met a lock', 'expired while locked', 'lock shared'],
-      ...['scan in a history', 'part prepared again', 'decision void'],
+      ...['scan in a history', 'part prepared again', 'decision void', 'home below a participant'],
       ...['prepare', 'decide', 'resolve', 'forget'].map((kind) => `interrupted after a ${kind}`),
     ],
   },

@@ -109,6 +109,7 @@ export class Transactions implements AppliedLogObserver {
 
   onRequest(group: GroupId, step: TxnStep | undefined, result: ApplyResult): void {
     if (result === 'locked') this.#sim.count('request met a lock');
+    if (step?.kind === 'prepare' && step.attempt.home < group) this.#sim.count('home below a participant');
     if (result === 'void') this.#sim.count('decision void');
     for (const [resolve, kind] of this.#stepWaiters) {
       if (step?.kind !== kind) continue;

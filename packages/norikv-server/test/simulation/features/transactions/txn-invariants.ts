@@ -28,6 +28,10 @@ export const COUNTERS = tagged('counter', 6, 1).flat();
 const REPEATED_SHARE = 0.1;
 const FINAL_ATTEMPTS_MAX = 20;
 const SHORT_TRANSFERS = 4;
+/** They share few other keys, so that their locks meet. */
+const ORDERS = Array.from({ length: 6 }, (_, i) => `${TXN_PREFIX}order ${i}`);
+/** Only transactions of {@link TxnInvariants.order} increment these. */
+export const STOCKS = Array.from({ length: 3 }, (_, i) => `${TXN_PREFIX}stock ${i}`);
 
 /** @throws Error if the values of the keys of one moment break the invariant of a bank or of a roster */
 export const checkInvariants = (
@@ -56,7 +60,7 @@ export class TxnInvariants {
   readonly keys: InvariantKeys;
   readonly #sim: Simulation;
   readonly #tallies = new Map<string, Tally>(
-    COUNTERS.map((key) => [key, { returned: new Set(), highest: 0, unknown: 0 }]),
+    [...COUNTERS, ...STOCKS].map((key) => [key, { returned: new Set(), highest: 0, unknown: 0 }]),
   );
 
   constructor(sim: Simulation) {
@@ -69,6 +73,7 @@ export class TxnInvariants {
     const roll = rng.int(100);
     const { banks, rosters } = this.keys;
     if (roll < 4 && this.#sim.profile.has.crossGroup) await this.#wideTransfer(caller, rng);
+    else if (roll < 12 && this.#sim.profile.has.crossGroup) await this.order(caller, rng, rng.pick(STOCKS));
     else if (roll < 25) await this.transfer(caller, rng, rng.pick(banks));
     else if (roll < 40) await this.#checkedTransfer(caller, rng, rng.pick(banks));
     else if (roll < 50) await this.#audit(caller, rng.pick([...banks, ...rosters]));
@@ -140,15 +145,31 @@ export class TxnInvariants {
     checkInvariants('A transaction', (key) => result.reads[keys.indexOf(key)]?.value, this.keys);
   }
 
-  async increment(caller: Caller, rng: Rng, key: string): Promise<void> {
+  increment(caller: Caller, rng: Rng, key: string): Promise<void> {
+    const keys = this.#sim.profile.has.crossGroup ? [key, key.replace(/[{}]/g, '.')] : [key];
+    return this.#count(caller, rng, keys, { writes: keys.map((key) => ({ kind: 'increment', key, by: 1 })) });
+  }
+
+  /** Increments one counter, which becomes the home once it is busy, and writes or only reads other keys. */
+  order(caller: Caller, rng: Rng, key: string): Promise<void> {
+    const others = rng.shuffle(ORDERS).slice(0, rng.range(1, 3));
+    const reads = others.filter(() => rng.chance(0.4));
+    const puts = others
+      .filter((each) => !reads.includes(each))
+      .map((key) => ({ kind: 'put', key, value: 'x' }) as const);
+    return this.#count(caller, rng, [key], { reads, writes: [{ kind: 'increment', key, by: 1 }, ...puts] });
+  }
+
+  /** @param keys equal counters, which the first writes of the transaction increment */
+  async #count(caller: Caller, rng: Rng, keys: readonly string[], txn: TextTxn): Promise<void> {
+    const key = keys[0]!;
     const tally = this.#tallies.get(key)!;
     const before = tally.highest;
-    const keys = this.#sim.profile.has.crossGroup ? [key, key.replace(/[{}]/g, '.')] : [key];
-    const result = await this.#write(caller, rng, { writes: keys.map((key) => ({ kind: 'increment', key, by: 1 })) });
+    const result = await this.#write(caller, rng, txn);
     if (result.kind === 'unknown') tally.unknown++;
     if (result.kind !== 'committed') return;
     const { value } = result.writes[0]!;
-    if (result.writes.at(-1)!.value !== value)
+    if (result.writes[keys.length - 1]!.value !== value)
       throw new Error(`${keys.join(' and ')} differ after an increment of both`);
     if (tally.returned.has(value)) throw new Error(`Two increments of ${key} returned ${value}`);
     if (value <= before) throw new Error(`An increment of ${key} returned ${value}, after it had reached ${before}`);
@@ -185,7 +206,7 @@ export class TxnInvariants {
   /** Reads everything from the healed cluster. @throws Error that describes the first violation */
   async check(): Promise<void> {
     const caller = this.#sim.newCaller('forwarded');
-    for (const keys of [...this.keys.banks, ...this.keys.rosters, ...COUNTERS.map((key) => [key])]) {
+    for (const keys of [...this.keys.banks, ...this.keys.rosters, ...[...this.#tallies.keys()].map((key) => [key])]) {
       let result = await this.#audit(caller, keys);
       for (let attempt = 1; result.kind !== 'committed'; attempt++) {
         if (attempt === FINAL_ATTEMPTS_MAX) throw new Error(`No transaction can read ${keys[0]} after healing`);

@@ -6,9 +6,9 @@ import type { Feature } from './feature.js';
 export const crashes: Feature = {
   kind: 'fault',
   configure(profile) {
-    // No log is kept for other nodes, so truncation follows the tables closely.
+    // Hardly any log is kept for other nodes, so truncation follows the tables closely.
     Object.assign(profile.settings, {
-      replaceAfterMs: 0,
+      replaceAfterMs: 1000,
       memtableBytes: Math.min(profile.settings.memtableBytes, 65_536),
     });
     Object.assign(profile, { insertShare: 0.3, restMs: profile.restMs / 3, historyBytes: [0, 0, 32 * 1024] });

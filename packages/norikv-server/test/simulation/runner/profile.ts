@@ -71,7 +71,7 @@ export const drawProfile = (features: readonly string[], rng: Rng): Profile => {
     settings: {
       leaderPlacement: rng.pick(['spread', 'spread', 'auto', 'gather'] as const),
       // It is also how long the log is kept for a node that is down.
-      replaceAfterMs: rng.pick([0, 6000, 30_000, 30_000]),
+      replaceAfterMs: rng.pick([1000, 6000, 30_000, 30_000]),
       memtableBytes: rng.pick([32, 64, 64, 256]) * KIB,
       blockCacheBytes: rng.pick([32, 256]) * KIB,
       // Smaller than a memtable, so that premature log truncation loses data.

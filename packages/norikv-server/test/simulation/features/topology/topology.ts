@@ -91,9 +91,8 @@ const FAULTS = {
   },
 };
 
-/** The run whose configuration changes are checked. */
-let checked: TopologyChanges | undefined;
-const wrapped = new WeakSet<object>();
+/** The original `changeConfig` of each build that a run in this thread has wrapped, by the prototype that has it. */
+const wrapped = new Map<object, (...args: unknown[]) => unknown>();
 
 /** Checks rule 27 for every configuration change that the leader of a data group proposes. */
 class TopologyChanges {
@@ -109,18 +108,28 @@ class TopologyChanges {
 
   async start(): Promise<void> {
     const sim = this.#sim;
-    checked = this;
-    const replicas = Object.getPrototypeOf(sim.nodes[0]!.parts!.opened.log.control(META_GROUP)!.group);
-    if (!wrapped.has(replicas)) {
-      wrapped.add(replicas);
-      const { changeConfig } = replicas;
-      replicas.changeConfig = function (change, options) {
-        checked!.#checkStep(this, change.steps);
-        return changeConfig.call(this, change, options);
-      };
-    }
+    // What this run checks must not depend on the builds that an earlier run has seen.
+    for (const [replicas, changeConfig] of wrapped) Object.assign(replicas, { changeConfig });
+    wrapped.clear();
+    for (const node of sim.nodes) this.#observe(node);
+    sim.shared.observers.push({ onStarted: (node) => this.#observe(node) });
     sim.background(this.#watchNodes());
     if (this.#rng.chance(0.5)) await insist(sim, this.#rng, { replicationFactor: 5 });
+  }
+
+  /** A node may start with another build than before. */
+  #observe({ parts }: SimulatedNode): void {
+    const replica = parts?.opened?.log.control(META_GROUP)?.group;
+    if (replica === undefined) return;
+    const replicas = Object.getPrototypeOf(replica);
+    if (wrapped.has(replicas)) return;
+    const { changeConfig } = replicas;
+    wrapped.set(replicas, changeConfig);
+    const checkStep = this.#checkStep.bind(this);
+    replicas.changeConfig = function (change, options) {
+      checkStep(this, change.steps);
+      return changeConfig.call(this, change, options);
+    };
   }
 
   async #watchNodes(): Promise<void> {

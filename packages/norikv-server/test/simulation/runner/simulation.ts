@@ -37,6 +37,8 @@ const EXTRA_CALLERS_FROM = 100;
 const HEALING_MS = 60_000;
 /** All moves of replicas end within this time. */
 const SETTLING_MS = 120_000;
+/** After healing, a caller rests for half as long as nothing has happened, up to this time. */
+const CALM_REST_MS = 2000;
 /** A decommission must complete within this time, despite concurrent faults. */
 const DECOMMISSION_TIMEOUT_MS = 10 * 60_000;
 
@@ -90,6 +92,8 @@ export class Simulation {
   readonly #keptDown = new Set<SimulatedNode>();
   #exclusive: Promise<unknown> = Promise.resolve();
   #isOver = false;
+  #lastEventMs = 0;
+  #nextEvent = Promise.withResolvers<void>();
   /** Set while the callers must wait. Each one that does has added the function that lets it continue. */
   #parked: (() => void)[] | undefined;
 
@@ -223,6 +227,9 @@ export class Simulation {
   log(line: string): void {
     const atMs = this.clock.monotonic();
     this.#log(lineAt(atMs, line), atMs);
+    this.#lastEventMs = atMs;
+    this.#nextEvent.resolve();
+    this.#nextEvent = Promise.withResolvers();
   }
 
   pause(ms: number): Promise<void> {
@@ -397,7 +404,14 @@ export class Simulation {
     for (let round = 1; !this.#isOver; round++) {
       if (this.#parked !== undefined) await new Promise<void>((resolve) => this.#parked!.push(resolve));
       else await step(this, caller, rng, round);
+      if (this.isHealed) await this.#restWhileCalm();
     }
+  }
+
+  /** A healed cluster often waits for a timer, and calls in that time cost much and find little. */
+  #restWhileCalm(): Promise<void> {
+    const calmMs = this.clock.monotonic() - this.#lastEventMs;
+    return Promise.race([this.pause(Math.min(CALM_REST_MS, calmMs / 2)), this.#nextEvent.promise]);
   }
 
   async #injectFaults(sequence: readonly PlannedFault[]): Promise<void> {

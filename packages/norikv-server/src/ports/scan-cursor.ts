@@ -23,6 +23,10 @@ export interface ScanCursor {
   readonly groupAt: number;
   /** When the current entry expires. 0: never. */
   readonly expiresAtMs: number;
+  /** The sequence number of the current entry (see `LastWrite`). */
+  readonly seq: number;
+  /** Whether the current entry is a delete, which a cursor shows only on request. */
+  readonly isDeleted: boolean;
   /** The size of the current value together with its version, which takes a few bytes. */
   readonly storedBytes: number;
   /** Remembers the current value without reading it. Kept values are numbered from 0. */

@@ -2,10 +2,22 @@
 // level, the envelope and the combination of fields are checked. Every method rejects with a `NodeError`. Any node
 // serves a read, so only `commit` may fail with `NOT_LEADER`.
 
+import type { GroupId } from '../domain/cluster/groups.js';
 import type { TxnResult, TxnSuccess } from '../domain/kv/txn.js';
 import type { OpenTransactionView } from '../domain/kv/txn-message.js';
 import type { View } from '../domain/kv/view.js';
 import type { ReadConsistency, ScanPage, ScanQuery, TxnRequest } from './kv.js';
+import type { LastWriteCursor } from './storage-changes.js';
+
+/** Looks for changes since a baseline among the keys that a page's own cursor passes. */
+export interface ChangeWitness {
+  /** The cursor must show the deletes after this sequence number. */
+  readonly seq: number;
+  /** The cursor must show the keys that expire after this time. */
+  timeMsOf(group: GroupId): number;
+  /** To be called at each entry of the cursor. */
+  see(group: GroupId, cursor: LastWriteCursor): void;
+}
 
 interface ViewReader {
   /** Gets `request.txn.reads`, which may be empty. The transaction has no checks or writes. */
@@ -49,7 +61,10 @@ export interface TransactionViews extends ViewReader {
    * Returns the page that `read` takes from this member's replicas of all groups, if its range has not changed there
    * since this call. While most pages do change, it seldom calls `read`.
    */
-  pageIfUnchanged(query: ScanQuery, read: () => Promise<ScanPage | undefined>): Promise<ScanPage | undefined>;
+  pageIfUnchanged(
+    query: ScanQuery,
+    read: (witness: ChangeWitness) => Promise<ScanPage | undefined>,
+  ): Promise<ScanPage | undefined>;
   /**
    * Runs a transaction that has at least one check or write, and no reads. After `NOT_LEADER` it is forwarded
    * to the leader of its home.

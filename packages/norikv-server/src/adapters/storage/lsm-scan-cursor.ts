@@ -77,6 +77,11 @@ export class LsmScanCursor implements ScanCursor {
     return this.#cursor.seq;
   }
 
+  /** Every stored value has its version. */
+  get isDeleted(): boolean {
+    return this.#cursor.valueLength === 0;
+  }
+
   get storedBytes(): number {
     return this.#cursor.valueLength;
   }

@@ -454,9 +454,14 @@ export class LsmStorage implements Storage {
     return openGroupCursor(this.#lsm, options?.fillCache ?? true, options?.skipDamage);
   }
 
-  scanCursor(groups: readonly GroupId[], range: ScanRange, expiredToMs?: readonly number[]): ScanCursor {
+  scanCursor(
+    groups: readonly GroupId[],
+    range: ScanRange,
+    expiredToMs?: readonly number[],
+    showDeletedAfter?: number,
+  ): ScanCursor {
     for (const group of groups) this.snapshots.assertHasKeys(group);
-    return new LsmScanCursor(this.#lsm, groups, range, { expiredToMs });
+    return new LsmScanCursor(this.#lsm, groups, range, { expiredToMs, showDeletedAfter });
   }
 
   pin(): PinnedStorage {

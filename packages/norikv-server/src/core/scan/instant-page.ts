@@ -3,7 +3,8 @@
 import { type GroupId, groupIdAt } from '../../domain/cluster/groups.js';
 import type { ScanPage, ScanQuery } from '../../ports/kv.js';
 import type { LogHistory } from '../../ports/log-history.js';
-import { execute, type PageContext, pageContextOf, pageOf, readOf, type ScanContext } from './scan.js';
+import type { ChangeWitness } from '../../ports/views.js';
+import { execute, NotLocal, type PageContext, pageContextOf, pageOf, readOf, type ScanContext } from './scan.js';
 import { isAvoided, readAroundDamage } from './scan-damage.js';
 import { planScan } from './scan-plan.js';
 import { type Merged, readMerged, type SkipBudget } from './scan-read.js';
@@ -67,18 +68,22 @@ const whileConfirming = async (
 };
 
 /**
- * Reads an ordinary page of all groups from this member's storage. It shows one instant only if the caller then finds
- * its range unchanged there. Undefined: another member has served a group.
+ * Reads an ordinary page of all groups from this member's storage. It shows one instant only if the witness finds its
+ * range unchanged. Undefined: another member would have to serve a group.
  * @throws NodeError
  */
-export const readLocalPage = async (query: ScanQuery, context: ScanContext): Promise<ScanPage | undefined> => {
-  let isLocal = true;
-  const onRemote = (): void => {
-    isLocal = false;
-  };
-  const page: PageContext = { ...pageContextOf(query, context), skipBudget: SKIP_BUDGET, onRemote };
-  const merged = await readAroundDamage(context.store, () => execute(planScan(query, context), page));
-  return isLocal ? pageOf(merged, page.shape) : undefined;
+export const readLocalPage = async (
+  query: ScanQuery,
+  context: ScanContext,
+  witness: ChangeWitness,
+): Promise<ScanPage | undefined> => {
+  const page: PageContext = { ...pageContextOf(query, context), skipBudget: SKIP_BUDGET, witness };
+  try {
+    return pageOf(await readAroundDamage(context.store, () => execute(planScan(query, context), page)), page.shape);
+  } catch (error) {
+    if (error instanceof NotLocal) return undefined;
+    throw error;
+  }
 };
 
 /** Whether {@link readLocalPage} is likely to succeed. */

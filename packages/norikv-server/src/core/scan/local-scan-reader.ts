@@ -2,6 +2,7 @@ import type { GroupId } from '../../domain/cluster/groups.js';
 import { keyText } from '../../domain/codec/byte-text.js';
 import type { ScanRange } from '../../domain/kv/read.js';
 import type { ScanCursor } from '../../ports/scan-cursor.js';
+import type { ChangeWitness } from '../../ports/views.js';
 import type { Store } from '../store/store.js';
 import type { ScanExpiry } from './scan-expiry.js';
 import type { LockedKeys } from './scan-locks.js';
@@ -51,11 +52,20 @@ export class LocalScanReader implements LocalKeys {
   readonly #expiry: ScanExpiry;
   readonly #sources: readonly OpenedGroup[];
   readonly #locked: LockedKeys | undefined;
+  readonly #witness: ChangeWitness | undefined;
   readonly #skips = new SkipCounter();
   #dueKeys = 0;
 
   /** Captures the current state. */
-  constructor(groups: readonly GroupId[], range: ScanRange, store: Store, expiry: ScanExpiry, locked?: LockedKeys) {
+  constructor(
+    groups: readonly GroupId[],
+    range: ScanRange,
+    store: Store,
+    expiry: ScanExpiry,
+    locked?: LockedKeys,
+    witness?: ChangeWitness,
+  ) {
+    this.#witness = witness;
     this.#locked = locked;
     this.#store = store;
     this.#expiry = expiry;
@@ -69,14 +79,18 @@ export class LocalScanReader implements LocalKeys {
     }));
     let lockedMs = Number.POSITIVE_INFINITY;
     for (const { part } of locked?.values() ?? []) lockedMs = Math.min(lockedMs, part.timeMs);
-    const expiredToMs = this.#sources.map(({ timeMs }) => Math.min(timeMs, lockedMs));
-    this.cursor = store.storage.scanCursor(active, range, expiredToMs);
+    const expiredToMs = this.#sources.map(({ group, timeMs }) =>
+      Math.min(timeMs, lockedMs, witness?.timeMsOf(group) ?? timeMs),
+    );
+    this.cursor = store.storage.scanCursor(active, range, expiredToMs, witness?.seq);
   }
 
   step(): Step {
     const { cursor } = this;
     cursor.advance();
     if (!cursor.valid) return this.#skips.stopped(cursor);
+    this.#witness?.see(this.#sources[cursor.groupAt]!.group, cursor);
+    if (this.#witness !== undefined && cursor.isDeleted) return this.#skips.skip(1);
     const { expiresAtMs } = cursor;
     if (expiresAtMs !== 0 && !this.#isKeptByLock(expiresAtMs)) {
       const { group, timeMs } = this.#sources[cursor.groupAt]!;

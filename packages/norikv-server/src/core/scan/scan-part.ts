@@ -4,7 +4,7 @@
 import type { Clock } from 'nori-io';
 import { LIMITS } from 'norikv-protocol';
 import type { GroupId } from '../../domain/cluster/groups.js';
-import { asNodeError, NodeError } from '../../domain/node-error.js';
+import { NodeError } from '../../domain/node-error.js';
 import {
   decodePartRequest,
   encodePartResponse,
@@ -12,13 +12,12 @@ import {
   type PartRequest,
   type PartResponse,
 } from '../../domain/peer-calls/scan-part.js';
-import { HEARTBEAT_ROUND_MS } from '../../domain/timing.js';
 import type { GroupPeers } from '../../ports/group-peers.js';
-import type { ReadConsistency, ReadFreshness } from '../../ports/kv.js';
+import type { ReadFreshness } from '../../ports/kv.js';
 import type { LeaderLocator } from '../leaders/leader-locator.js';
 import type { Router } from '../requests/router.js';
 import type { Store } from '../store/store.js';
-import { within } from '../time/waiting.js';
+import { barrierWaitMs, OwnGroups } from './own-groups.js';
 import { shareOf } from './part-limits.js';
 import { followable, ReplicaCatchUp } from './replica-catch-up.js';
 import { isAvoided, readAroundDamage } from './scan-damage.js';
@@ -27,8 +26,6 @@ import { ScanSlicer } from './scan-slicer.js';
 
 /** The number of parts that a node reads at once. */
 const PARTS_MAX = 256;
-/** How long a part waits for a group's read barrier. After that it leaves the group out. */
-export const BARRIER_MS_MAX = HEARTBEAT_ROUND_MS;
 const RETRY_AFTER_MS = 50;
 
 /** What a scan needs to read the groups of this node. */
@@ -75,41 +72,6 @@ export const selectReadable = (
 };
 
 /**
- * Returns the groups that this node leads, once their applied state contains every write acknowledged before the call.
- * A group whose read barrier fails or takes longer than `barrierTimeoutMs` is left out.
- */
-export const readableGroups = async (
-  store: Store,
-  groups: readonly GroupId[],
-  consistency: ReadConsistency,
-  barrierTimeoutMs: number,
-  clock: Clock,
-): Promise<{ readonly readable: readonly GroupId[]; readonly failure: NodeError | undefined }> => {
-  if (consistency === 'stale_ok' || groups.length === 0) return { readable: groups, failure: undefined };
-  const readable: GroupId[] = [];
-  const waits: Promise<void>[] = [];
-  let failure: NodeError | undefined;
-  const needsNoBarrier = store.reads.withoutBarrier(consistency);
-  for (const group of groups) {
-    if (needsNoBarrier(group)) readable.push(group);
-    else {
-      waits.push(
-        store.reads.barrier(group).then(
-          () => void readable.push(group),
-          (error: unknown) => {
-            failure = asNodeError(error);
-          },
-        ),
-      );
-    }
-  }
-  if (waits.length === 0) return { readable, failure };
-  await within(clock, barrierTimeoutMs, Promise.all(waits));
-  // A replica that was removed during the wait has no data to read.
-  return { readable: readable.filter((group) => store.leads(group)), failure };
-};
-
-/**
  * Reads this node's part.
  * @throws NodeError `DEADLINE_EXCEEDED`, and the errors of reading
  */
@@ -128,8 +90,9 @@ const readPartOnce = async (request: PartRequest, context: PartContext): Promise
   const known = GroupSet.ofSize(groupCount);
   for (const group of groups) if (group <= groupCount) known.add(group);
   const candidates = selectReadable(known, request, context, (group) => blank.add(group));
-  const barrierTimeoutMs = Math.min(BARRIER_MS_MAX, timeoutMs / 2);
-  const { readable: own } = await readableGroups(store, candidates, consistency, barrierTimeoutMs, clock);
+  const barriers = new OwnGroups(store, candidates, consistency, Math.min(barrierWaitMs(store), timeoutMs / 2), clock);
+  await barriers.confirmed;
+  const own = barriers.readable();
   const followed = followable(store, request.indexes ?? []).filter(
     ({ group }) => known.has(group) && !own.includes(group),
   );

@@ -8,6 +8,7 @@ import type { ScanRange } from '../../domain/kv/read.js';
 import { NodeError } from '../../domain/node-error.js';
 import type { ReadIndex } from '../../domain/peer-calls/read-indexes.js';
 import type { ReadConsistency } from '../../ports/kv.js';
+import type { ChangeWitness } from '../../ports/views.js';
 import type { Store } from '../store/store.js';
 import { LocalScanReader } from './local-scan-reader.js';
 import { PageBuilder, type PageShape } from './page-builder.js';
@@ -46,6 +47,7 @@ export interface PageRead {
   readonly slicer: ScanSlicer;
   /** Set if the scan has a slot. */
   readonly admission?: ScanAdmission | undefined;
+  readonly witness?: ChangeWitness | undefined;
   /** The read indexes of the groups that this node reads as a follower. Default: there are none. */
   readonly followed?: readonly ReadIndex[];
 }
@@ -76,7 +78,7 @@ export const readMerged = async (
   const isStale = read.consistency === 'stale_ok';
   const locks = isStale && read.maxStalenessMs === 0 ? undefined : new ScanLocks(store, groups, range);
   const only = read.isInstant && !isStale ? groups[0] : undefined;
-  const open = (): LocalScanReader => new LocalScanReader(groups, range, store, expiry, locks?.capture());
+  const open = (): LocalScanReader => new LocalScanReader(groups, range, store, expiry, locks?.capture(), read.witness);
   for (;;) {
     const mustQueue = only !== undefined && store.tableOf(only)?.hasLocks === true;
     const need = mustQueue ? { group: only, keys: [], covers: coverOf(range), deadlineMs } : undefined;

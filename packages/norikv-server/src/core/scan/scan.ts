@@ -3,11 +3,14 @@ import { type GroupId, groupIdAt } from '../../domain/cluster/groups.js';
 import type { SharedByUsers } from '../../domain/holders.js';
 import type { ScanRange } from '../../domain/kv/read.js';
 import type { ReadIndex } from '../../domain/peer-calls/read-indexes.js';
+import { LEADER_WAIT_MS } from '../../domain/timing.js';
 import type { ScanPage, ScanQuery } from '../../ports/kv.js';
+import type { ChangeWitness } from '../../ports/views.js';
 import type { Refusals } from '../admission/refusals.js';
 import { freshnessProblem } from '../requests/validation.js';
 import { within } from '../time/waiting.js';
-import { FollowerReads, type Round } from './follower-reads.js';
+import { FollowerReads } from './follower-reads.js';
+import { barrierWaitMs, OwnGroups } from './own-groups.js';
 import type { PageShape } from './page-builder.js';
 import { partBytesMax, SMALL_PAGE_MAX } from './part-limits.js';
 import { followable } from './replica-catch-up.js';
@@ -16,7 +19,7 @@ import { ScanCoverage } from './scan-coverage.js';
 import { readAroundDamage } from './scan-damage.js';
 import { type PartTemplate, ScanGathering } from './scan-gathering.js';
 import { blockedAfterMs } from './scan-locks.js';
-import { BARRIER_MS_MAX, type CoordinatorContext, readableGroups, selectReadable } from './scan-part.js';
+import { type CoordinatorContext, selectReadable } from './scan-part.js';
 import { type Delegations, type PlanContext, planScan, type ScanPlan } from './scan-plan.js';
 import { encodeToken, NO_TOKEN, pageLimit, rangeOf } from './scan-range.js';
 import {
@@ -71,12 +74,17 @@ export interface PageContext {
   readonly skipBudget?: SkipBudget;
   /** Whether the page has one group, which it must show at a single instant. Default: false. */
   readonly isInstant?: boolean;
-  /** Called if the page has a group that this member does not read itself. */
-  readonly onRemote?: () => void;
+  /** Sees the keys that the page passes. With it, the page throws {@link NotLocal} instead of asking another member. */
+  readonly witness?: ChangeWitness;
 }
 
-/** What lets this node read groups that other nodes lead. */
+/** This member cannot read all groups of the page itself. */
+export class NotLocal extends Error {}
+
+/** What lets this node read groups. */
 interface Replicas {
+  /** For the groups that it leads. Undefined: their barriers have not begun. */
+  readonly own?: OwnGroups | undefined;
   readonly indexes: readonly ReadIndex[];
   readonly delegations: Delegations;
 }
@@ -99,11 +107,12 @@ const LEADERS_ONLY: Replicas = { indexes: [], delegations: new Map() };
  * {@link planScan} chooses where the groups are read. A prefix with a whole hash tag needs one group. Otherwise the
  * keys are hashed over all groups, and this node coordinates:
  *
- *  1. Resolve the query to a key range (scan-range.ts) and wait for admission (scan-admission.ts).
+ *  1. Resolve the query to a key range (scan-range.ts), and begin the barriers of the groups led here (own-groups.ts).
  *  2. With the plan `replicas`, get read indexes from the other leaders (follower-reads.ts). A group is local if this
  *     worker leads it or has applied its read index. The node's other workers get the indexes of their groups.
- *  3. Request the other groups from them or the leaders (scan-gathering.ts). Each reads a part (scan-part.ts).
- *  4. Meanwhile pass the read barriers of the groups led here, and capture the local groups (local-scan-reader.ts).
+ *  3. Take a slot (scan-admission.ts), and request the other groups from those workers or the leaders
+ *     (scan-gathering.ts). Each reads a part (scan-part.ts). Wait for them without the slot.
+ *  4. Meanwhile capture the local groups (local-scan-reader.ts).
  *  5. Once every group is covered (scan-coverage.ts), merge the keys (scan-merge.ts).
  *  6. If the page depends on an expiry that is not committed, commit it and reread the local groups (scan-read.ts).
  *     If it depends on a prepared transaction, wait for that without the slot, and do the same (scan-locks.ts).
@@ -139,30 +148,61 @@ export const pageContextOf = (query: ScanQuery, context: ScanContext): PageConte
 };
 
 export const execute = (plan: ScanPlan, page: PageContext): Promise<Merged> => {
-  const { query, context } = page;
-  const { admission, followerReads, allGroups } = context;
+  const { store, allGroups } = page.context;
   switch (plan.kind) {
     case 'ownGroup':
       return readOwnGroup(plan.group, page);
     case 'remoteGroup':
       return readGroups([plan.group], page, LEADERS_ONLY);
     case 'leaders':
-      return admission.run(query, () => readGroups(allGroups, { ...page, admission }, LEADERS_ONLY));
-    case 'replicas': {
-      const { consistency } = query;
-      const { followed, delegations } = plan;
-      // A scan joins its round before admission and starts it afterwards, so that all queued scans share it.
-      const needsRound = consistency !== 'stale_ok' && followed.length > 0;
-      const round = needsRound ? followerReads.join(consistency, followed) : undefined;
-      const hasFewSiblings = delegations.size > 0 && delegations.size <= DELEGATING_SIBLINGS_MAX;
-      const slots = hasFewSiblings && page.shape.keysMax <= SMALL_PAGE_MAX ? context.delegatingAdmission : admission;
-      return slots.run(query, async () => {
-        const indexes = (round && (await indexesOf(round, page))) ?? [];
-        return readGroups(allGroups, { ...page, admission: slots }, { indexes, delegations });
-      });
-    }
+      // The barriers of this member should overlap with the calls to the others.
+      return readAllGroups(
+        page,
+        [],
+        LEADERS_ONLY.delegations,
+        allGroups.every((group) => store.log.mayLead(group)),
+      );
+    case 'replicas':
+      return readAllGroups(page, plan.followed, plan.delegations, true);
   }
 };
+
+const readAllGroups = (
+  page: PageContext,
+  followed: readonly GroupId[],
+  delegations: Delegations,
+  confirmsFirst: boolean,
+): Promise<Merged> => {
+  const { query, shape, context } = page;
+  const { allGroups, followerReads, clock } = context;
+  const { consistency } = query;
+  const hasFewSiblings = delegations.size > 0 && delegations.size <= DELEGATING_SIBLINGS_MAX;
+  const admission = hasFewSiblings && shape.keysMax <= SMALL_PAGE_MAX ? context.delegatingAdmission : context.admission;
+  let own: OwnGroups | undefined;
+  let indexes: readonly ReadIndex[] = [];
+  const prepare = (): Promise<unknown> | undefined => {
+    if (consistency === 'stale_ok') return undefined;
+    if (!query.confirmed) own = confirm(selectReadable(allGroups, query, context, noop), page);
+    if (followed.length === 0) return confirmsFirst ? own?.confirmed : undefined;
+    // Half of the remaining time is left for requesting the groups from their leaders instead.
+    const waitMs = Math.min(LEADER_WAIT_MS, (query.deadlineMs - clock.monotonic()) / 2);
+    return within(clock, waitMs, followerReads.join(consistency, followed)).then((found = []) => {
+      indexes = found;
+      return own?.confirmed;
+    });
+  };
+  const read = async (): Promise<Merged> => {
+    const merged = await readGroups(allGroups, { ...page, admission }, { own, indexes, delegations });
+    admission.notePage(shape.keysMax, merged.count);
+    return merged;
+  };
+  return admission.run(query, read, prepare);
+};
+
+const confirm = (groups: readonly GroupId[], { query, context: { store, clock } }: PageContext): OwnGroups =>
+  new OwnGroups(store, groups, query.consistency, barrierWaitMs(store), clock);
+
+const noop = (): void => {};
 
 type ShapeOptions = Pick<ScanQuery, 'limit' | 'keysOnly' | 'countOnly' | 'withExpiry'>;
 
@@ -180,13 +220,6 @@ const readOwnGroup = async (only: GroupId, page: PageContext): Promise<Merged> =
   return readMerged([only], { ...readOf(page, SINGLE_GROUP_SKIP_BUDGET), isInstant: true });
 };
 
-/** Leaves half of the remaining time for requesting the groups from their leaders instead. */
-const indexesOf = (
-  round: Round,
-  { query, context: { clock } }: PageContext,
-): Promise<readonly ReadIndex[] | undefined> =>
-  within(clock, Math.min(2 * BARRIER_MS_MAX, (query.deadlineMs - clock.monotonic()) / 2), round());
-
 /** @param asksWhole whether each node is asked for a whole page instead of its share */
 const readGroups = async (
   groups: readonly GroupId[],
@@ -202,12 +235,20 @@ const readGroups = async (
   const own = selectReadable(groups, query, context, (group) => coverage.blank(group, peers.nodeId));
   const { indexes, delegations } = replicas;
   const usable = followable(store, indexes);
+  if (page.witness && own.length + usable.length < groups.length) throw new NotLocal();
   const partCount = (delegations.size || peers.reachable().length) + 1;
   const limits = { limit, bytesMax: partBytesMax(partCount), isShare: !asksWhole };
   const { withExpiry } = shape;
   const keysOnly = shape.content !== 'values';
   const template: PartTemplate = { consistency, maxStalenessMs, withExpiry, keysOnly, ...range, ...limits };
   const gathering = new ScanGathering(context, query, template, coverage);
+  const outsideSlot = <T>(wait: Promise<T>): Promise<T> => {
+    const { admission } = page;
+    if (admission === undefined) return wait;
+    const isLink = delegations.size === 0 && admission.mayWaitOutside(shape.keysMax);
+    const afterMs = isLink ? 0 : blockedAfterMs(store, coverage.open, range);
+    return afterMs === undefined ? wait : admission.whileBlocked(wait, afterMs);
+  };
   let merged: Merged | undefined;
   try {
     const assigned = [...own, ...usable.map(({ group }) => group)];
@@ -217,25 +258,21 @@ const readGroups = async (
       assigned.push(...its);
     }
     gathering.request(assigned);
-    const { readable, failure } = query.confirmed
-      ? { readable: own, failure: undefined }
-      : await readableGroups(store, own, consistency, BARRIER_MS_MAX, clock);
-    if (failure !== undefined) gathering.noteFailure(failure);
+    const barriers = query.confirmed ? undefined : (replicas.own ?? confirm(own, page));
+    if (barriers?.isPending) await outsideSlot(barriers.confirmed!);
+    if (barriers?.failure !== undefined) gathering.noteFailure(barriers.failure);
+    const readable = barriers?.readable(own) ?? own;
     // A replica may have been removed during the wait.
     const followed = followable(store, usable);
     const local = [...readable, ...followed.map(({ group }) => group)].filter((group) => coverage.serve(group));
-    if (local.length < groups.length) page.onRemote?.();
+    if (page.witness && local.length < groups.length) throw new NotLocal();
     if (local.length < groups.length && query.confirmed) query.confirmed.isLocal = false;
     // A follower cannot wait for a lock. It leaves such a page to the leader.
     const isInstant = page.isInstant === true && readable.length === 1;
     merged = await readMerged(
       local,
       { ...readOf(page, page.skipBudget ?? SHARED_SKIP_BUDGET, followed), isInstant },
-      () => {
-        const afterMs =
-          page.admission && coverage.openCount > 0 ? blockedAfterMs(store, coverage.open, range) : undefined;
-        return afterMs === undefined ? gathering.finish() : page.admission!.whileBlocked(gathering.finish(), afterMs);
-      },
+      () => (coverage.openCount > 0 ? outsideSlot(gathering.finish()) : gathering.finish()),
     );
   } catch (error) {
     if (!(error instanceof LeaderNeeded)) throw error;
@@ -248,7 +285,7 @@ const readGroups = async (
 };
 
 export const readOf = (
-  { query, range, shape, slicer, admission, context: { store, clock } }: PageContext,
+  { query, range, shape, slicer, admission, witness, context: { store, clock } }: PageContext,
   skipBudget: SkipBudget,
   followed: readonly ReadIndex[] = [],
 ): PageRead => ({
@@ -262,6 +299,7 @@ export const readOf = (
   clock,
   slicer,
   admission,
+  witness,
   followed,
 });
 

@@ -28,7 +28,7 @@ import type { PinnedPage, PinnedState } from './pinned-state.js';
 import { byPinner, type PinnerCalls, pinnerOf } from './pinner-calls.js';
 import { checkRangeIn } from './prefix-checks.js';
 
-/** Few pages are read at once (`ScanAdmission`). One that waits longer for a pinner lets another begin meanwhile. */
+/** Few large pages are read at once (`ScanAdmission`). One that waits longer for a pinner lets another begin. */
 const LATE_PART_MS = 100;
 const NO_GROUPS = GroupSet.ofSize(0);
 
@@ -83,6 +83,7 @@ export class SnapshotScans {
     const merged = await this.#admission.run(query, async () => {
       const first = await read('share');
       const { keysMax } = page.shape;
+      this.#admission.notePage(keysMax, first.count);
       // If the keys are spread unevenly, the shares do not fill the page. A small page is worth a second try.
       const isShort = keysMax <= SMALL_PAGE_MAX && first.count < keysMax && first.resume !== undefined;
       return isShort && view.pinners.length > 1 ? read('page') : first;
@@ -119,8 +120,9 @@ export class SnapshotScans {
     ];
     pinners.renewOthers(view, needed);
     if (mirror === undefined && remote.length === 0) return held.scan(view, local, page);
+    const slotMs = this.#admission.mayWaitOutside(shape.keysMax) ? 0 : LATE_PART_MS;
     if (local.length === 0 && remote.length === 1)
-      return this.#admission.whileBlocked(this.#ask(...remote[0]!, page, shape), LATE_PART_MS);
+      return this.#admission.whileBlocked(this.#ask(...remote[0]!, page, shape), slotMs);
 
     const limit = Math.min(shape.keysMax, LIMITS.scanLimitMax);
     const content = shape.content === 'values' ? 'values' : 'keys';
@@ -132,7 +134,7 @@ export class SnapshotScans {
       }),
     );
     const confirmed = mirror && pinners.renew(view, [...needed.keys()], deadlineMs);
-    const responses = this.#admission.whileBlocked(Promise.all([parts, confirmed]), LATE_PART_MS);
+    const responses = this.#admission.whileBlocked(Promise.all([parts, confirmed]), slotMs);
     const merge = async (): Promise<Merged> => {
       if (local.length > 0) return mirror?.scan(local, page, parts) ?? held.scan(view, local, page, parts);
       const { entries, resume } = joinParts(await parts, range.reverse);

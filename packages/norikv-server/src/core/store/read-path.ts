@@ -10,6 +10,7 @@ import type { LockedKeyQueue } from '../contention/locked-key-queue.js';
 import type { ProposalQueue } from '../proposals/proposal-queue.js';
 import type { GroupClocks } from '../state-machine/group-clocks.js';
 import type { ReplicaDamage } from './replica-damage.js';
+import { SharedBarriers } from './shared-barriers.js';
 import { TxnReadPath, type TxnReadPathDependencies } from './txn-read-path.js';
 import { type WaitingGet, WaitingGets } from './waiting-gets.js';
 
@@ -56,6 +57,7 @@ export interface ReadPathDependencies extends TxnReadPathDependencies {
  */
 export class ReadPath {
   readonly txns: TxnReadPath;
+  readonly shared: SharedBarriers;
   readonly #log: ReplicatedLog;
   readonly #storage: Storage;
   readonly #clocks: GroupClocks;
@@ -70,6 +72,7 @@ export class ReadPath {
   constructor(deps: ReadPathDependencies) {
     const { log, storage, clocks, writes, damage } = deps;
     this.txns = new TxnReadPath(deps, this);
+    this.shared = new SharedBarriers(deps, (group) => this.barrier(group));
     this.#log = log;
     this.#storage = storage;
     this.#clocks = clocks;

@@ -49,3 +49,7 @@ export const sleep = (clock: Clock, durationMs: number, signal?: AbortSignal): P
 /** Like {@link sleep}, but does not keep the process alive. */
 export const sleepUnref = (clock: Clock, durationMs: number): Promise<void> =>
   new Promise((resolve) => clock.setTimer(durationMs, resolve, { unref: true }));
+
+/** How long to wait for an exchange that last took `lastMs`. It is `minMs` unless the link is long. */
+export const patienceMs = (lastMs: number, minMs: number, maxMs: number): number =>
+  Math.ceil(Math.min(Math.max(2 * lastMs, minMs), maxMs));

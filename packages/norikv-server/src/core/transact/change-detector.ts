@@ -88,7 +88,7 @@ export class ChangeDetector {
     if (baseline === undefined || timesMs === undefined) return 'unknown';
     const write = store.storage.changes.lastWriteOf(group, key);
     if (write === undefined || write === 'not_cached') return write;
-    return this.#causeOf(group, () => key, write, baseline, timesMs);
+    return this.causeOf(group, () => key, write, baseline, timesMs);
   }
 
   /** Whether the range has changed in this member's replicas, which need not lead. @throws NodeError */
@@ -121,7 +121,7 @@ export class ChangeDetector {
         cursor.advance();
         if (cursor.valid) {
           const group = groups[cursor.groupAt]!;
-          const cause = this.#causeOf(group, key, cursor, baseline, timesMs);
+          const cause = this.causeOf(group, key, cursor, baseline, timesMs);
           if (cause !== undefined) return cause;
           if (cursor.expiresAtMs === 0 || cursor.expiresAtMs > timesMs[group]!) walk.keyCount++;
         }
@@ -134,7 +134,8 @@ export class ChangeDetector {
     }
   }
 
-  #causeOf(
+  /** Whether a key's last write is a change. @param timesMs see {@link Baselines.timesAt} */
+  causeOf(
     group: GroupId,
     key: () => Uint8Array,
     { seq, expiresAtMs }: LastWrite,

@@ -15,7 +15,7 @@ import type { TxnView } from '../../domain/txn/view.js';
 import type { ContendedKey } from '../../ports/contention.js';
 import type { KvOperations, ScanPage, ScanQuery, TxnRequest } from '../../ports/kv.js';
 import type { ConflictCause, TxnViewCodec, ViewCalls } from '../../ports/view-calls.js';
-import type { TransactionViews } from '../../ports/views.js';
+import type { ChangeWitness, TransactionViews } from '../../ports/views.js';
 import type { ActivitySampler } from '../activity/activity-sampler.js';
 import { isRetryableRefusal } from '../forwarding/forwarding-loop.js';
 import { resultOfVerdict } from '../proposals/txn-result.js';
@@ -247,7 +247,10 @@ export class TxnViews implements TransactionViews {
     return undefined;
   }
 
-  pageIfUnchanged(query: ScanQuery, read: () => Promise<ScanPage | undefined>): Promise<ScanPage | undefined> {
+  pageIfUnchanged(
+    query: ScanQuery,
+    read: (witness: ChangeWitness) => Promise<ScanPage | undefined>,
+  ): Promise<ScanPage | undefined> {
     return this.#pages.read(query, read);
   }
 

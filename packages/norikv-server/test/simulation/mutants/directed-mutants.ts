@@ -91,7 +91,7 @@ const LEASE_MUTANTS: readonly DirectedMutant[] = [
     'scan-without-a-lease',
     leaseReads('until its lease ends'),
     'A leader serves a scan without its lease.',
-    patch('core/scan/scan-part', 'needsNoBarrier(group)', 'store.leads(group)'),
+    patch('core/scan/own-groups', 'needsNoBarrier(group)', 'store.leads(group)'),
   ),
   directed(
     'watch-without-a-lease',

@@ -221,7 +221,8 @@ export const DIRECTED_SNAPSHOT_MUTANTS: readonly DirectedMutant[] = [
     'page-with-remote-parts',
     instant('another node has served'),
     'A page is validated on replicas that it has not read.',
-    patch('core/scan/scan', 'page.onRemote?.();', ';'),
+    patch('core/scan/scan', 'page.witness && own.length', 'false && own.length'),
+    patch('core/scan/scan', 'page.witness && local.length', 'false && local.length'),
   ),
   directed(
     'page-before-apply',

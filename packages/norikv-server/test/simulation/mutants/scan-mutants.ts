@@ -101,6 +101,10 @@ export const DIRECTED_SCAN_MUTANTS: readonly DirectedMutant[] = [
     scans('and only among those'),
     'A scan uses read indexes that were requested before it began.',
     patch('core/scan/follower-reads', 'rounds.next = undefined;', ''),
-    patch('core/scan/follower-reads', 'rounds.running = undefined;', 'rounds.running = rounds.next = undefined;'),
+    patch(
+      'core/scan/follower-reads',
+      'this.#catchUp.wait(indexes);',
+      'this.#catchUp.wait(indexes); rounds.next = undefined;',
+    ),
   ),
 ];

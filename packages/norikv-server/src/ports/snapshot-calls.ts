@@ -48,11 +48,20 @@ export interface PinnedPosition extends CutPosition {
   readonly timeMs: number;
 }
 
+export interface StepRequest {
+  readonly cut: string;
+  /** For a partial cut. Absent or empty: all groups that the callee leads. */
+  readonly groups?: readonly GroupId[];
+  readonly isAlone?: boolean;
+  readonly limitMs?: number;
+}
+
 export interface FreezeReport {
   readonly positions: readonly CutPosition[];
   readonly prepared: readonly string[];
   readonly committed: readonly string[];
   readonly hasPrepared: boolean;
+  readonly knowsDoubts: boolean;
 }
 
 export interface ReleaseRequest {
@@ -60,6 +69,7 @@ export interface ReleaseRequest {
   readonly positions: readonly CutPosition[];
   readonly committed: readonly string[];
   readonly handles: readonly Handle[];
+  readonly inDoubt?: readonly string[];
 }
 
 export interface ReleaseReport {
@@ -72,8 +82,8 @@ export interface ReleaseReport {
 export interface SnapshotMember {
   open(request: OpenRequest): Promise<SnapshotView>;
   pin(request: PinRequest): Promise<SnapshotView>;
-  prepare(request: { readonly cut: string }): Promise<object>;
-  freeze(request: { readonly cut: string }): Promise<FreezeReport>;
+  prepare(request: StepRequest): Promise<object>;
+  freeze(request: StepRequest): Promise<FreezeReport>;
   release(request: ReleaseRequest): Promise<ReleaseReport>;
   get(request: Claim & { readonly keys: readonly Uint8Array[] }): Promise<{ readonly values: readonly StoredValue[] }>;
   scan(

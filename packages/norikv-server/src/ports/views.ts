@@ -31,6 +31,10 @@ export interface SnapshotOptions {
   readonly implicit?: boolean | undefined;
   /** The snapshot has only these keys. Default: all. */
   readonly prefix?: Uint8Array | undefined;
+  /** The snapshot is *partial*: it need serve only the keys of these groups. A read that it cannot serve is `COMPACTED`. */
+  readonly groups?: readonly GroupId[] | undefined;
+  /** With `groups`: it should also have every other group that has a leader. */
+  readonly wantsAll?: boolean | undefined;
   /** With `lease`, the leaders may skip their read barriers. */
   readonly consistency?: ReadConsistency | undefined;
 }
@@ -55,8 +59,9 @@ export interface TransactionViews extends ViewReader {
   /**
    * Runs a transaction without writes on keys of any groups. Undefined: the keys keep changing, so the caller should use
    * a snapshot.
+   * @param waitsForLocks whether to wait until the deadline for a locked key, instead of a few round trips
    */
-  readUnchanged(request: TxnRequest): Promise<TxnResult | undefined>;
+  readUnchanged(request: TxnRequest, waitsForLocks: boolean): Promise<TxnResult | undefined>;
   /**
    * Returns the page that `read` takes from this member's replicas of all groups, if its range has not changed there
    * since this call. While most pages do change, it seldom calls `read`.

@@ -34,11 +34,14 @@ export class SnapshotCluster extends VirtualCluster {
   /** A prefix with a whole hash tag. */
   tagIn = (group) => `{${this.keyIn(group, 't')}}`;
 
-  /** From now on, a round trip between any two nodes takes this long. */
-  setRoundTrip(ms) {
+  /** From now on, a round trip between any two nodes, or to one of them, takes this long. */
+  setRoundTrip(ms, only?: string) {
     const send = this.wires.send.bind(this.wires);
     this.wires.quality = { delayMaxMs: 0 };
-    this.wires.send = (...message) => void this.clock.setTimer(ms / 2, () => send(...message));
+    this.wires.send = (...message) => {
+      if (only !== undefined && !message.slice(0, 2).includes(only)) send(...message);
+      else this.clock.setTimer(ms / 2, () => send(...message));
+    };
   }
 
   /** The virtual time that a call takes. */

@@ -18,6 +18,7 @@ import type {
   SnapshotMembers,
   SnapshotView,
   SnapshotViewCodec,
+  StepRequest,
 } from '../../ports/snapshot-calls.js';
 import { protobufCaller, protobufHandler } from './protobuf-call.js';
 
@@ -93,7 +94,7 @@ export const snapshotHandler = (member: SnapshotMember): CallHandler => {
     open: served((request: OpenRequest) => member.open(request).then(messageOf)),
     pin: served((request: PinRequest) => member.pin(request).then(messageOf)),
     prepare: member.prepare,
-    hold: (request: { readonly cut: string }) => member.freeze(request).then(pack),
+    hold: (request: StepRequest) => member.freeze(request).then(pack),
     release: served((request: Packed<ReleaseRequest>) => member.release(unpack(request))),
     get: served(member.get),
     scan: served(member.scan),

@@ -5,8 +5,6 @@ import type { NodeError } from '../../domain/node-error.js';
 import { isTooLarge, readFirstKeys } from '../requests/first-reads.js';
 import { invalid } from '../requests/validation.js';
 
-const NO_KEYS: TxnMessage = { checks: [], reads: [], writes: [] };
-
 export const getManyProblem = ({ checks, reads, writes, closeView }: TxnMessage): NodeError | undefined =>
   checks.length + writes.length > 0 || reads.length === 0 || closeView
     ? invalid('A request with get_many needs reads, and cannot check, write or close a view.')
@@ -17,15 +15,17 @@ export const getManyProblem = ({ checks, reads, writes, closeView }: TxnMessage)
  * the last key has been read.
  *
  * @param run executes a message without `getMany`
+ * @param open opens a snapshot for the reads, and for any further keys if some follow
  * @param abandon closes a snapshot in the background
  * @throws NodeError
  */
 export const getMany = async (
   { getMany: mode, ...message }: TxnMessage,
   run: (message: TxnMessage) => Promise<TxnResult>,
+  open: (hasFurtherKeys: boolean) => Promise<Uint8Array>,
   abandon: (view: Uint8Array) => void,
 ): Promise<TxnResult> => {
-  const { reads, consistency } = message;
+  const { reads } = message;
   let opened: Uint8Array | undefined;
   if (!usesView(message)) {
     try {
@@ -33,8 +33,7 @@ export const getMany = async (
     } catch (error) {
       if (!isTooLarge(error)) throw error;
     }
-    const opening = await run({ ...NO_KEYS, openView: 'snapshot', implicit: true, consistency });
-    opened = opening.ok ? opening.view : undefined;
+    opened = await open(mode === 'keep');
   }
   const view = opened ?? message.view;
   let isNeeded = opened === undefined;

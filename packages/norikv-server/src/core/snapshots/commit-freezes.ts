@@ -2,17 +2,25 @@ import type { Clock, TimerHandle } from 'nori-io';
 import type { Counter, Meter } from 'nori-observe';
 import { mustHold } from 'nori-observe/invariants';
 import type { GroupId } from '../../domain/cluster/groups.js';
+import { keyText } from '../../domain/codec/byte-text.js';
 import { NodeError } from '../../domain/node-error.js';
-import { ELECTION_MS } from '../../domain/timing.js';
+import { ELECTION_MS, ELECTION_TIMEOUT_MS } from '../../domain/timing.js';
 import { type AttemptId, nameOf } from '../../domain/txn/step.js';
 import type { PreparedPart } from '../../domain/txn/txn-table.js';
 import type { LogHistory } from '../../ports/log-history.js';
-import type { CutPosition, FreezeReport, ReleaseReport, ReleaseRequest } from '../../ports/snapshot-calls.js';
+import type {
+  CutPosition,
+  FreezeReport,
+  Handle,
+  ReleaseReport,
+  ReleaseRequest,
+  StepRequest,
+} from '../../ports/snapshot-calls.js';
 import { type CutParticipant, PAUSE_MS_MAX } from '../cut/cut-participant.js';
 import { live } from '../state-machine/txn-evaluation.js';
 import type { Store } from '../store/store.js';
 import { sleep } from '../time/waiting.js';
-import { FreezeBudget } from './freeze-budget.js';
+import { FreezeBudget, PartialFreezeBudget } from './freeze-budget.js';
 import type { HeldCuts } from './held-cuts.js';
 import { type Override, PinnedState } from './pinned-state.js';
 
@@ -21,6 +29,15 @@ export const STEP_MS_MAX = ELECTION_MS + 500;
 /** How long a cut waits for range validations to end. */
 const DRAIN_MS_MAX = 700;
 const POLL_MS = 1;
+/** A freeze lasts a round trip, so on a long link its coordinator asks for more than {@link PAUSE_MS_MAX}, up to this. */
+export const FREEZE_MS_MAX = ELECTION_TIMEOUT_MS;
+
+const limitOf = ({ limitMs = 0 }: Pick<StepRequest, 'limitMs'>): number =>
+  Math.min(Math.max(limitMs, PAUSE_MS_MAX), FREEZE_MS_MAX);
+/** A validation and its decision take round trips too. */
+const drainMsOf = (limitMs: number): number => (DRAIN_MS_MAX * limitMs) / PAUSE_MS_MAX;
+/** The timeout of a step, for a freeze with this limit. */
+export const stepMsOf = (limitMs: number): number => STEP_MS_MAX + drainMsOf(limitMs) - DRAIN_MS_MAX;
 
 export interface CommitFreezesDependencies {
   readonly store: Store;
@@ -41,8 +58,13 @@ interface Pin {
 
 interface Attempt {
   readonly expiry: TimerHandle;
-  /** The groups that this member led at the first step. */
+  /** The requested groups that this member led at the first step. */
   readonly groups: readonly GroupId[];
+  readonly isPartial: boolean;
+  /** The cut has no other pinner. */
+  readonly isAlone: boolean;
+  /** When its freeze ends by itself. */
+  limitMs: number;
   /** By group: the time by which to judge expiry, if a group's only voter had no disk space to commit it. */
   readonly uncommittedMs: Map<GroupId, number>;
   /** These functions end the attempt's freeze, and let range validations begin again. */
@@ -74,7 +96,8 @@ interface Attempt {
  *  - A pin has everything that its groups have committed, and no range validation is undecided at that moment.
  *  - `release` confirms a group only if nothing was committed or validated since the pin, under the same leader. The
  *    freeze only makes that likely, so a late, lost or repeated step can fail an attempt but cannot make it wrong.
- *  - A freeze ends after {@link PAUSE_MS_MAX}, and no coordinator can begin one beyond the {@link FreezeBudget}.
+ *  - A freeze ends after its limit. That of a complete cut never begins beyond the {@link FreezeBudget}, or beside
+ *    another such. Those of partial cuts may overlap with any.
  */
 export class CommitFreezes {
   readonly #deps: CommitFreezesDependencies;
@@ -83,6 +106,10 @@ export class CommitFreezes {
   readonly #confirming = new Set<string>();
   readonly #frozenSeconds: Counter;
   readonly #budget = new FreezeBudget();
+  readonly #partialBudget = new PartialFreezeBudget();
+  /** Freezes that overlap count once in the metric. */
+  #countedUntilMs = Number.NEGATIVE_INFINITY;
+  /** For a complete cut. */
   #isFrozen = false;
 
   constructor(deps: CommitFreezesDependencies) {
@@ -93,15 +120,16 @@ export class CommitFreezes {
   }
 
   /** @throws NodeError */
-  prepare(cut: string): Promise<boolean> {
-    const attempt = this.#attemptOf(cut);
+  prepare(request: StepRequest): Promise<boolean> {
+    const attempt = this.#attemptOf(request);
     return (attempt.prepared ??= this.#prepare(attempt));
   }
 
   /** @throws NodeError */
-  freeze(cut: string): Promise<FreezeReport> {
-    const attempt = this.#attemptOf(cut);
-    return (attempt.report ??= this.prepare(cut).then((hasPrepared) => this.#freeze(attempt, hasPrepared)));
+  freeze(request: StepRequest): Promise<FreezeReport> {
+    const attempt = this.#attemptOf(request);
+    attempt.limitMs = limitOf(request);
+    return (attempt.report ??= this.prepare(request).then((hasPrepared) => this.#freeze(attempt, hasPrepared)));
   }
 
   /** Calls the listener if the attempt's freeze expires and lets commits through, so that the cut cannot succeed. */
@@ -110,14 +138,18 @@ export class CommitFreezes {
     if (attempt !== undefined) attempt.onExpired = listener;
   }
 
-  #attemptOf(cut: string): Attempt {
+  #attemptOf(request: StepRequest): Attempt {
+    const { cut, groups: wanted = [], isAlone = false } = request;
     const { clock, participant, held } = this.#deps;
     if (participant.isClosed) throw unavailable('The node is shutting down.');
     if (held.has(cut)) throw attemptOver();
     let attempt = this.#attempts.get(cut);
     if (attempt === undefined) {
-      const expiry = clock.setTimer(2 * STEP_MS_MAX, () => this.#end(cut)?.state.close());
-      attempt = { expiry, groups: participant.ledGroups(), uncommittedMs: new Map(), undo: [], isOver: false };
+      const limitMs = limitOf(request);
+      const expiry = clock.setTimer(2 * stepMsOf(limitMs), () => this.#end(cut)?.state.close());
+      const isPartial = wanted.length > 0;
+      const groups = participant.ledGroups().filter((group) => !isPartial || wanted.includes(group));
+      attempt = { expiry, groups, isPartial, isAlone, limitMs, uncommittedMs: new Map(), undo: [], isOver: false };
       this.#attempts.set(cut, attempt);
     }
     return attempt;
@@ -125,7 +157,7 @@ export class CommitFreezes {
 
   async #prepare(attempt: Attempt): Promise<boolean> {
     const { store, clock } = this.#deps;
-    const { groups, uncommittedMs } = attempt;
+    const { groups, uncommittedMs, limitMs } = attempt;
     const commits = groups.flatMap((group) => commitDueExpiries(this.#deps, group, uncommittedMs) ?? []);
     for (const group of groups) {
       if (store.leads(group) && !this.#knowsCommitIndex(group)) commits.push(store.reads.barrier(group));
@@ -133,9 +165,9 @@ export class CommitFreezes {
     if (commits.length > 0) await Promise.all(commits);
     if (attempt.isOver) throw attemptOver();
     const open = store.validations.shut(() => (attempt.gatedSinceMs ??= clock.monotonic()));
-    this.#undoWithin(attempt, DRAIN_MS_MAX + PAUSE_MS_MAX, open);
+    this.#undoWithin(attempt, drainMsOf(limitMs) + limitMs, open);
     if (store.validations.isEmpty) return commits.length > 0;
-    await this.#until(attempt, clock.monotonic() + DRAIN_MS_MAX, () => store.validations.isEmpty);
+    await this.#until(attempt, clock.monotonic() + drainMsOf(limitMs), () => store.validations.isEmpty);
     if (!store.validations.isEmpty) throw stillValidating();
     return true;
   }
@@ -155,46 +187,49 @@ export class CommitFreezes {
     const groups = attempt.groups.filter(isServed);
     const hasAppliedAll = (): boolean =>
       groups.every((group) => store.position(group)?.index === history.commitIndex(group));
-    // A member that leads all groups pins them all at one instant, so it freezes only to let its applies catch up.
-    if (groups.length < groupCount || !hasAppliedAll()) {
+    // A member that leads all groups of the cut pins them at one instant, so it freezes only to let its applies catch up.
+    if ((groups.length < groupCount && !attempt.isAlone) || !hasAppliedAll()) {
       this.#freezeCommits(attempt, groups);
       if (!hasAppliedAll()) await this.#until(attempt, clock.monotonic() + PAUSE_MS_MAX, hasAppliedAll);
     }
     if (attempt.isOver) throw attemptOver();
     if (!hasAppliedAll()) throw unavailable('The node is behind in applying its log.');
     if (!store.validations.isEmpty) throw stillValidating();
-    return { ...this.#pin(attempt, groups.filter(isServed)), hasPrepared };
+    return { ...this.#pin(attempt, groups.filter(isServed)), hasPrepared, knowsDoubts: true };
   }
 
   #freezeCommits(attempt: Attempt, groups: readonly GroupId[]): void {
     const { history, clock } = this.#deps;
     const startMs = clock.monotonic();
-    if (this.#isFrozen || !this.#budget.allowsFreeze(startMs))
+    const { isPartial, limitMs } = attempt;
+    if (!isPartial && (this.#isFrozen || !this.#budget.allowsFreeze(startMs)))
       throw unavailable('The node has just frozen its commits for another snapshot.');
     let delayedSinceMs = Number.POSITIVE_INFINITY;
     const onDelay = (): void => {
       delayedSinceMs = Math.min(delayedSinceMs, clock.monotonic());
     };
     const release = history.holdCommits(groups, onDelay);
-    this.#isFrozen = true;
-    this.#undoWithin(attempt, PAUSE_MS_MAX, () => {
-      globalThis.NORI_CHECKS && mustHold('only one freeze runs at a time', this.#isFrozen);
+    this.#isFrozen ||= !isPartial;
+    this.#undoWithin(attempt, limitMs, () => {
+      globalThis.NORI_CHECKS && mustHold('only one complete cut freezes at a time', isPartial || this.#isFrozen);
       release();
-      this.#isFrozen = false;
+      this.#isFrozen &&= isPartial;
       const sinceMs = Math.max(startMs, Math.min(delayedSinceMs, attempt.gatedSinceMs ?? delayedSinceMs));
       if (!Number.isFinite(sinceMs)) return;
       const endMs = clock.monotonic();
       attempt.delayMs = endMs - sinceMs;
-      this.#budget.charge(sinceMs, endMs);
-      this.#frozenSeconds.inc(attempt.delayMs / 1000);
+      if (isPartial) this.#partialBudget.charge(sinceMs, endMs, limitMs);
+      else this.#budget.charge(sinceMs, endMs);
+      this.#frozenSeconds.inc((endMs - Math.max(sinceMs, this.#countedUntilMs)) / 1000);
+      this.#countedUntilMs = endMs;
       if (attempt.isOver) return;
       // Validations need not wait for a cut that cannot succeed.
       for (const undo of attempt.undo) undo();
-      attempt.onExpired?.(unavailable(`A leader did not respond within ${PAUSE_MS_MAX} ms.`));
+      attempt.onExpired?.(unavailable(`A leader did not respond within ${limitMs} ms.`));
     });
   }
 
-  #pin(attempt: Attempt, groups: readonly GroupId[]): Omit<FreezeReport, 'hasPrepared'> {
+  #pin(attempt: Attempt, groups: readonly GroupId[]): Omit<FreezeReport, 'hasPrepared' | 'knowsDoubts'> {
     const { store } = this.#deps;
     globalThis.NORI_CHECKS && mustHold('a running attempt pins once', !attempt.isOver && attempt.pin === undefined);
     const machines = groups.map((group) => store.settledMachine(group)!);
@@ -221,31 +256,40 @@ export class CommitFreezes {
   }
 
   /** Ends the freeze, and keeps the pin if it confirms all positions. Without positions, it aborts the attempt. */
-  async release({ cut, positions, committed, handles }: ReleaseRequest): Promise<ReleaseReport> {
+  async release({ cut, positions, committed, handles, inDoubt }: ReleaseRequest): Promise<ReleaseReport> {
     const { participant, held, groupCount, clock } = this.#deps;
+    const attempt = this.#attempts.get(cut);
+    const budget = attempt?.isPartial ? this.#partialBudget : this.#budget;
     if (positions.length === 0) {
       this.#end(cut)?.state.close();
       this.#confirming.delete(cut);
       held.discard(cut);
-      return { unconfirmed: [], restMs: this.#budget.cooldownMs(clock.monotonic(), 0) };
+      return { unconfirmed: [], restMs: budget.cooldownMs(clock.monotonic(), 0) };
     }
-    const attempt = this.#attempts.get(cut);
     if (attempt?.pin === undefined) return { unconfirmed: positions.map(({ group }) => group) };
     const { pin, gatedMs = 0 } = attempt;
-    const unchanged = positions.filter((position) => this.#isUnchanged(pin, position, positions.length === groupCount));
+    const isOnlyPinner = attempt.isAlone || positions.length === groupCount;
+    const unchanged = positions.filter((position) => this.#isUnchanged(pin, position, isOnlyPinner));
     // A lease counts only while all that is committed is applied, so it is tested before the freeze ends.
     const consistency = handles.every(({ trustsLease }) => trustsLease) ? 'lease' : 'linearizable';
     const leading = participant.withoutNewerLeader(unchanged, consistency);
     this.#end(cut);
     // The cooldown is also at least as long as new range validations had to wait for the running ones to end.
-    const restMs = Math.max(gatedMs, this.#budget.cooldownMs(clock.monotonic(), attempt.delayMs ?? 0));
+    const restMs = Math.max(gatedMs, budget.cooldownMs(clock.monotonic(), attempt.delayMs ?? 0));
     this.#confirming.add(cut);
     const confirmed = new Set(await leading);
     const isWanted = this.#confirming.delete(cut) && !participant.isClosed;
     const unconfirmed = positions.filter((position) => !isWanted || !confirmed.has(position));
-    if (unconfirmed.length > 0) pin.state.close();
-    else held.add(cut, completePin(pin, positions, new Set(committed)), handles);
+    const kept = unconfirmed.length > 0 ? [] : attempt.isPartial ? this.#withRoom(handles) : handles;
+    if (attempt.isPartial) pin.state.keysInDoubt = keysInDoubtOf(pin, new Set(inDoubt));
+    if (unconfirmed.length > 0 || kept.length < Math.min(1, handles.length)) pin.state.close();
+    else held.add(cut, completePin(pin, positions, new Set(committed)), kept);
     return { unconfirmed: unconfirmed.map(({ group }) => group), restMs };
+  }
+
+  /** The coordinator of a partial cut need not be a pinner, and so cannot always enforce the limits on snapshots. */
+  #withRoom(handles: readonly Handle[]): readonly Handle[] {
+    return handles.filter(({ user }) => this.#deps.held.makeRoom(user, 0, () => {}) === undefined);
   }
 
   #isUnchanged({ state, validations }: Pin, { group, index }: CutPosition, isOnlyPinner: boolean): boolean {
@@ -314,6 +358,11 @@ export const commitDueExpiries = (
 };
 
 const partName = (attempt: AttemptId, group: GroupId, index: number): string => `${nameOf(attempt)}/${group}/${index}`;
+
+const keysInDoubtOf = ({ parts }: Pin, names: ReadonlySet<string>): Set<string> => {
+  const inDoubt = parts.filter(({ group, part }) => names.has(partName(part.attempt, group, part.index)));
+  return new Set(inDoubt.flatMap(({ part }) => part.writes.map(({ key }) => keyText(key))));
+};
 
 /**
  * Completes a confirmed pin. The writes of its committed parts become the overlay. An undecided part stays invisible,

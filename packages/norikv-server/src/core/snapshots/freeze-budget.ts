@@ -22,7 +22,7 @@ export class FreezeBudget {
 
   /** Commits have waited from `sinceMs` until `untilMs`. */
   charge(sinceMs: number, untilMs: number): void {
-    // A stall of the process is not the freeze's doing.
+    // A stall of the process is not the freeze's doing, and beyond the supported round trip a read would time out.
     const delayMs = Math.min(PAUSE_MS_MAX, untilMs - sinceMs);
     this.#paidMs = Math.max(this.#paidMs, untilMs - delayMs) + (1 + COOLDOWN_FACTOR) * delayMs;
   }
@@ -38,5 +38,35 @@ export class FreezeBudget {
   cooldownMs(nowMs: number, delayMs: number): number {
     const owedMs = this.#paidMs - nowMs;
     return Math.max(0, owedMs - CREDIT_MS, Math.min(owedMs, COOLDOWN_FACTOR_MAX * delayMs));
+  }
+}
+
+/** After a partial cut on a long link, the cooldown is only this multiple of the wait. */
+const PARTIAL_FACTOR = 2;
+/** Up to this length, its cooldown is as long as any other. */
+const PARTIAL_COOLDOWN_MS = 50;
+
+/**
+ * The same for partial cuts, which serve reads of named keys and freeze only the groups that those need.
+ *
+ * Such a read should not wait for ten round trips, so commits may wait for a third of the time. Any member coordinates
+ * them, and a refusal could starve one of those. So none is refused, and each coordinator is told to wait until all that
+ * is owed at its release has been paid, which makes them take turns.
+ */
+export class PartialFreezeBudget {
+  #paidMs = Number.NEGATIVE_INFINITY;
+  #chargedUntilMs = Number.NEGATIVE_INFINITY;
+
+  /** See {@link FreezeBudget.charge}. Freezes that overlap pay once. */
+  charge(sinceMs: number, untilMs: number, limitMs: number): void {
+    const delayMs = Math.min(limitMs, untilMs - Math.max(sinceMs, this.#chargedUntilMs));
+    const cooldownMs = Math.max(PARTIAL_FACTOR * delayMs, Math.min(COOLDOWN_FACTOR * delayMs, PARTIAL_COOLDOWN_MS));
+    this.#chargedUntilMs = untilMs;
+    this.#paidMs = Math.max(this.#paidMs, untilMs - delayMs) + delayMs + cooldownMs;
+  }
+
+  /** See {@link FreezeBudget.cooldownMs}. */
+  cooldownMs(nowMs: number, delayMs: number): number {
+    return Math.max(0, this.#paidMs - nowMs - (delayMs > 0 ? 0 : CREDIT_MS));
   }
 }

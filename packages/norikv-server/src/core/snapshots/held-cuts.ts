@@ -3,6 +3,7 @@ import type { Counter, Gauge, Meter } from 'nori-observe';
 import { mustHold } from 'nori-observe/invariants';
 import { LIMITS } from 'norikv-protocol';
 import type { GroupId } from '../../domain/cluster/groups.js';
+import { keyText } from '../../domain/codec/byte-text.js';
 import { type Holder, type Holdings, holdingsOf, type SharedByUsers } from '../../domain/holders.js';
 import { NO_VALUE } from '../../domain/kv/read.js';
 import { limitsOf } from '../../domain/memory-limits.js';
@@ -248,7 +249,8 @@ export class HeldCuts {
       throw new NodeError('COMPACTED', this.#endingOf(handle.id));
     }
     if (known.user !== handle.user) throw new NodeError('PERMISSION_DENIED', 'The snapshot belongs to another user.');
-    if (!groups.every((group) => held.state.positions.has(group))) throw invalidView();
+    const missing = groups.find((group) => !held.state.positions.has(group));
+    if (missing !== undefined) throw held.state.keysInDoubt ? notInCut(`Raft group ${missing}`) : invalidView();
     known.readMs = this.#deps.clock.monotonic();
     known.priority = Math.max(known.priority, Math.min(handle.priority ?? 0, PRIORITY.renewal));
     known.protectedUntilMs = known.isImplicit ? known.readMs + graceMsOf(known.priority) : Number.POSITIVE_INFINITY;
@@ -276,6 +278,8 @@ export class HeldCuts {
       const some = keys.slice(values.length, values.length + count);
       const groups = some.map((key) => this.#deps.router.groupOf(key));
       const state = this.stateOf(claim, groups);
+      if (state.keysInDoubt?.size && some.some((key) => state.keysInDoubt!.has(keyText(key))))
+        throw notInCut('the outcome of a transaction that has locked a key');
       for (const stored of await this.#unlessDamaged(
         claim,
         Promise.all(some.map((key, at) => state.get(groups[at]!, key))),
@@ -297,6 +301,7 @@ export class HeldCuts {
   ): Promise<Merged> {
     const pinned = this.#cuts.get(claim.cut)?.state;
     checkRangeIn(pinned?.prefix, page.range);
+    if (pinned?.keysInDoubt) throw onlyForKeys();
     // The pin of a hash tag has one group, whichever groups the request names.
     const own = pinned?.prefix === undefined ? groups : [...pinned.positions.keys()];
     return this.#unlessDamaged(claim, this.stateOf(claim, own).scan(own, page, others));
@@ -449,3 +454,9 @@ export interface DiskSpace {
 
 export const invalidView = (): NodeError =>
   new NodeError('INVALID_ARGUMENT', 'The view is not that of a snapshot. Pass it exactly as the node returned it.');
+
+export const onlyForKeys = (): NodeError =>
+  new NodeError('INVALID_ARGUMENT', 'The view of a get_many serves only gets. Open a snapshot to scan.');
+
+const notInCut = (what: string): NodeError =>
+  new NodeError('COMPACTED', `The snapshot lacks ${what}, which was unavailable when it was opened. Read again.`);

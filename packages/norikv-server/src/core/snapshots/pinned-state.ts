@@ -43,6 +43,8 @@ export class PinnedState {
   readonly lockedSinceMs: Map<string, number> = new Map();
   /** If set, the state is valid only for the keys with this prefix. */
   readonly prefix: Uint8Array | undefined;
+  /** Set for a partial cut, by `keyText`: the keys that a transaction writes whose home is not in the cut. */
+  keysInDoubt: ReadonlySet<string> | undefined;
   readonly #storage: PinnedStorage;
   readonly #unpins: readonly (() => void)[];
   /** Ascending. */

@@ -3,7 +3,7 @@ import { NO_VERSION } from '../../domain/kv/read.js';
 import type { TxnResult, TxnSuccess } from '../../domain/kv/txn.js';
 import type { View } from '../../domain/kv/view.js';
 import { asNodeError, NodeError } from '../../domain/node-error.js';
-import { SLOW_FAILOVER_MS } from '../../domain/timing.js';
+import { ELECTION_MS, SLOW_FAILOVER_MS } from '../../domain/timing.js';
 import { keyBytes } from '../../domain/watch/key-ranges.js';
 import type { GroupPeers } from '../../ports/group-peers.js';
 import type { ScanPage, ScanQuery, TxnRequest } from '../../ports/kv.js';
@@ -27,17 +27,20 @@ import { evaluateTxn } from '../state-machine/txn-evaluation.js';
 import type { Store } from '../store/store.js';
 import { within } from '../time/waiting.js';
 import { CommitFreezes, STEP_MS_MAX } from './commit-freezes.js';
+import { reachableLeaderOf } from './cut-plans.js';
 import { FIRST_PAGE_GRACE_MS } from './displacement.js';
-import { HeldCuts, type HeldCutsDependencies, invalidView } from './held-cuts.js';
+import { HeldCuts, type HeldCutsDependencies, invalidView, onlyForKeys } from './held-cuts.js';
 import { Mirrors } from './mirrors.js';
 import { DEADLINE_SHARE, PinnerCalls } from './pinner-calls.js';
 import { checkKeysIn } from './prefix-checks.js';
 import { pinPrefix } from './prefix-pins.js';
-import { COORDINATING_GROUP, SnapshotCuts } from './snapshot-cuts.js';
+import { COORDINATING_GROUP, type Need, SnapshotCuts } from './snapshot-cuts.js';
 import { SnapshotScans } from './snapshot-scans.js';
 
-/** Long enough for two elections. */
-const OPEN_MS_MAX = SLOW_FAILOVER_MS;
+/** No attempt begins later than this. It is long enough for two elections. */
+const RETRY_FOR_MS = SLOW_FAILOVER_MS;
+/** On a long link, one attempt and the cooldown before it take longer than that. */
+const OPEN_MS_MAX = 2 * RETRY_FOR_MS;
 const RETRY_MS_MIN = 10;
 const RETRY_MS_MAX = 250;
 const OPENED_MAX = 1024;
@@ -84,6 +87,7 @@ export interface SnapshotServiceDependencies extends HeldCutsDependencies {
  *
  *  1. Open: one member coordinates the cut ({@link SnapshotCuts}), and each leader freezes its commits and pins
  *     ({@link CommitFreezes}). A prefix with a whole hash tag lies in one group, and needs no cut ({@link pinPrefix}).
+ *     A read of named keys takes a *partial* cut of only their groups.
  *  2. Hold: those leaders are the snapshot's *pinners* from then on, whoever leads later. Each keeps its pin
  *     ({@link HeldCuts}). Callers that arrive together share a cut, and each gets its own *handle* to it.
  *  3. Read: the client's *view* names the cut, the handle and the pinners. So any member can serve a read, without
@@ -99,6 +103,7 @@ export class SnapshotService implements SnapshotViews {
   readonly #members: SnapshotMembers;
   readonly #held: HeldCuts;
   readonly #freezes: CommitFreezes;
+  readonly #partialCuts: SnapshotCuts;
   readonly #pinners: PinnerCalls;
   readonly #mirrors: Mirrors;
   readonly #scans: SnapshotScans;
@@ -117,6 +122,7 @@ export class SnapshotService implements SnapshotViews {
     this.#members = members;
     this.#held = held;
     this.#freezes = freezes;
+    this.#partialCuts = new SnapshotCuts({ ...parts, freezes });
     this.#pinners = pinners;
     this.#mirrors = new Mirrors(parts);
     this.#scans = new SnapshotScans({ ...parts, mirrors: this.#mirrors });
@@ -125,13 +131,14 @@ export class SnapshotService implements SnapshotViews {
     this.member = {
       open: ({ handle, timeoutMs }) => this.#once(handle, () => cuts.open(handle, timeoutMs)),
       pin: (request) => this.#once(request.handle, () => pinPrefix(prefixParts, request)),
-      prepare: async ({ cut }) => freezes.prepare(cut).then(() => ({})),
-      freeze: async ({ cut }) => freezes.freeze(cut),
+      prepare: async (request) => freezes.prepare(request).then(() => ({})),
+      freeze: async (request) => freezes.freeze(request),
       release: (request) => freezes.release(request),
       get: async (request) => ({ values: await held.get(request, request.keys) }),
       scan: (request) => this.#scans.servePart(request, request.part, request.countOnly),
       describe: async (claim) => {
-        const { positions, overlay, lockedSinceMs, prefix } = held.stateOf(claim);
+        const { positions, overlay, lockedSinceMs, prefix, keysInDoubt } = held.stateOf(claim);
+        if (keysInDoubt !== undefined) throw onlyForKeys();
         // A mirror would serve keys outside the prefix.
         if (prefix !== undefined) throw new NodeError('INVALID_ARGUMENT', 'The snapshot of a hash tag has no mirrors.');
         const lockedKeys = [...overlay.map(({ key }) => key), ...Array.from(lockedSinceMs.keys(), keyBytes)];
@@ -165,22 +172,26 @@ export class SnapshotService implements SnapshotViews {
   }
 
   async open(user: string, deadlineMs: number, options: SnapshotOptions): Promise<Uint8Array> {
-    const { implicit = false, prefix, consistency } = options;
+    const { implicit = false, prefix, consistency, groups, wantsAll = false } = options;
     const { clock, codec, participant, leaders, router, newId } = this.#deps;
     // The group of the prefix's hash tag. Undefined: the snapshot needs a cut of all groups.
     const onlyGroup = prefix && router.groupOfPrefix(prefix);
+    if (wantsAll) await this.#awaitLeaders(Math.min(ELECTION_MS, (deadlineMs - clock.monotonic()) / 4));
     const untilMs = clock.monotonic() + Math.min(OPEN_MS_MAX, DEADLINE_SHARE * (deadlineMs - clock.monotonic()));
+    const retryUntilMs = Math.min(untilMs, clock.monotonic() + RETRY_FOR_MS);
     let cause = new NodeError('UNAVAILABLE', 'The leaders of the Raft groups did not respond in time. Retry.');
     let handle = { id: newId(), user, implicit, trustsLease: consistency === 'lease' };
-    for (let round = 0; clock.monotonic() < untilMs; round++) {
+    for (let round = 0; clock.monotonic() < retryUntilMs; round++) {
       if (participant.isClosed) throw new NodeError('UNAVAILABLE', 'The node is shutting down. Retry on another node.');
       const { revision } = leaders;
       try {
-        const view = await this.#attempt(onlyGroup ?? COORDINATING_GROUP, untilMs, (member, timeoutMs) =>
-          onlyGroup === undefined
-            ? member.open({ handle, timeoutMs })
-            : member.pin({ handle, timeoutMs, prefix: prefix! }),
-        );
+        const view = await (groups === undefined
+          ? this.#attempt(onlyGroup ?? COORDINATING_GROUP, untilMs, (member, timeoutMs) =>
+              onlyGroup === undefined
+                ? member.open({ handle, timeoutMs })
+                : member.pin({ handle, timeoutMs, prefix: prefix! }),
+            )
+          : this.#attemptPartial(handle, { groups, wantsAll }, untilMs));
         if (view !== undefined) return codec.encode({ ...view, prefix });
         handle = { ...handle, id: newId() };
       } catch (error) {
@@ -188,12 +199,44 @@ export class SnapshotService implements SnapshotViews {
         // A short delay means that an abandoned scan's snapshot is about to make room.
         if (cause.code === 'RESOURCE_EXHAUSTED' && !(cause.retryAfterMs! <= FIRST_PAGE_GRACE_MS)) throw cause;
       }
-      const pauseMs = Math.min(RETRY_MS_MIN * 2 ** round, RETRY_MS_MAX, untilMs - clock.monotonic());
-      await leaders.awaitChange(onlyGroup ?? this.#allGroups, revision, Math.max(1, pauseMs));
+      const pauseMs = Math.min(RETRY_MS_MIN * 2 ** round, RETRY_MS_MAX, retryUntilMs - clock.monotonic());
+      await leaders.awaitChange(onlyGroup ?? groups ?? this.#allGroups, revision, Math.max(1, pauseMs));
     }
     if (cause.code === 'RESOURCE_EXHAUSTED') throw cause;
     const code = cause.code === 'QUORUM_UNAVAILABLE' ? cause.code : 'UNAVAILABLE';
     throw new NodeError(code, `Cannot open a snapshot. ${cause.message}`, { cause });
+  }
+
+  /** Waits until every group has a leader, or the time is up. That starts the groups that were never used. */
+  async #awaitLeaders(timeoutMs: number): Promise<void> {
+    const { clock, leaders, peers } = this.#deps;
+    const untilMs = clock.monotonic() + timeoutMs;
+    const deps = { leaders, peers, groupCount: this.#allGroups.length };
+    while (clock.monotonic() < untilMs) {
+      const missing = this.#allGroups.filter((group) => reachableLeaderOf(deps, group) === undefined);
+      if (missing.length === 0) return;
+      await leaders.awaitChange(
+        missing,
+        leaders.revision,
+        Math.min(RETRY_MS_MAX, Math.ceil(untilMs - clock.monotonic())),
+      );
+    }
+  }
+
+  /** Undefined: the time is up. */
+  async #attemptPartial(handle: Handle, need: Need, untilMs: number): Promise<SnapshotView | undefined> {
+    const { clock } = this.#deps;
+    const opening = this.#partialCuts.open(handle, untilMs - clock.monotonic(), need);
+    const view = await within(clock, untilMs - clock.monotonic(), opening);
+    if (view === undefined) this.#closeLate(opening);
+    return view;
+  }
+
+  #closeLate(opening: Promise<SnapshotView>): void {
+    opening.then(
+      (late) => this.#pinners.close(late, ''),
+      () => {},
+    );
   }
 
   /**
@@ -219,12 +262,7 @@ export class SnapshotService implements SnapshotViews {
     } catch (error) {
       if (!(error instanceof LeaderReplaced)) throw error;
     }
-    call
-      .catch(() => opening)
-      .then(
-        (late) => this.#pinners.close(late, ''),
-        () => {},
-      );
+    this.#closeLate(call.catch(() => opening));
     return undefined;
   }
 

@@ -100,6 +100,8 @@ export class Baselines {
   #olderBackdated = new Map<string, Backdated>();
   #backdatedBytes = 0;
   #serial = 0;
+  /** A read barrier that began before this serial number confirms nothing. */
+  #confirmsFrom = 0;
   #sampleDueMs = Number.NEGATIVE_INFINITY;
 
   constructor(deps: BaselinesDependencies) {
@@ -166,7 +168,14 @@ export class Baselines {
   async confirm(group: GroupId): Promise<void> {
     const serial = this.#serial;
     await this.#deps.store.reads.barrier(group);
+    if (serial < this.#confirmsFrom) return;
     this.#confirmedUpTo.set(group, Math.max(serial, this.#confirmedUpTo.get(group) ?? 0));
+  }
+
+  /** Makes every later read pass a barrier that begins after now, for a view whose instant is later than its baselines. */
+  forgetConfirmations(): void {
+    this.#confirmedUpTo.clear();
+    this.#confirmsFrom = this.nextSerial();
   }
 
   /** Gives the next baseline the current times, so that a rerun does not meet the same expiry. */

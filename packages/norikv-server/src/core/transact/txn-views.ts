@@ -10,6 +10,7 @@ import type { OpenTransactionView } from '../../domain/kv/txn-message.js';
 import type { View } from '../../domain/kv/view.js';
 import type { MemoryLimited } from '../../domain/memory-limits.js';
 import { asNodeError, NodeError } from '../../domain/node-error.js';
+import { FAILOVER_MS } from '../../domain/timing.js';
 import { mergeResults, type SplitTxn, splitTxn, type TxnPart } from '../../domain/txn/parts.js';
 import type { TxnView } from '../../domain/txn/view.js';
 import type { ContendedKey } from '../../ports/contention.js';
@@ -21,8 +22,10 @@ import { isRetryableRefusal } from '../forwarding/forwarding-loop.js';
 import { resultOfVerdict } from '../proposals/txn-result.js';
 import { PlainTxn } from '../requests/plain-txn.js';
 import { coveredRange, successor } from '../scan/covered-range.js';
+import { within } from '../time/waiting.js';
 import type { CrossGroupTxns } from '../txn/cross-group-txns.js';
 import { Baselines } from './baselines.js';
+import { BusyReads } from './busy-reads.js';
 import { ChangeDetector } from './change-detector.js';
 import { CommitsInFlight } from './commits-in-flight.js';
 import { ContentionControl } from './contention-control.js';
@@ -37,8 +40,15 @@ import { ViewLeaders, type ViewLeadersDependencies } from './view-leaders.js';
  * rerun.
  */
 const REOPENS_MAX = 4;
-/** How often a read-only transaction reads current data before it takes a snapshot. */
+/** No conflicting first read is repeated later than this, because on a long link each takes several round trips. */
+const REOPEN_FOR_MS = 250;
+/** How often a read-only transaction of one leader reads current data before it takes a snapshot. */
 const UNCHANGED_ATTEMPTS_MAX = 2;
+/** A snapshot waits for no lock, so such an attempt is given up after this time, or so many round trips. */
+const UNCHANGED_MS_MIN = 500;
+const UNCHANGED_ROUND_TRIPS_MAX = 6;
+/** Attempts that have taken this long in vain are not repeated by the next reads of the same keys. */
+const SLOW_ATTEMPT_MS = 20;
 /** How long a request waits for the commits in flight that write its keys. */
 const IN_FLIGHT_WAIT_MS = 250;
 
@@ -54,6 +64,12 @@ const CAUSES: Readonly<Record<ConflictCause | 'outdated', string>> = {
 };
 
 const rangeOfKey = (key: Uint8Array): KeyRange => ({ start: key, end: successor(key) });
+
+/** A touch, which only renews a TTL, changes the expiry but keeps the version, so the commit's check would not notice. */
+const withoutExpiries = (result: TxnSuccess): TxnSuccess => ({
+  ...result,
+  reads: result.reads.map((read) => (read?.expiresAtMs ? { ...read, expiresAtMs: 0 } : read)),
+});
 
 const isPartial = (view: TxnView): view is Required<TxnView> => view.id !== undefined;
 
@@ -118,6 +134,7 @@ export class TxnViews implements TransactionViews {
   readonly #inFlight: CommitsInFlight;
   readonly #current: CurrentValues;
   readonly #pages: UnchangedPages;
+  readonly #busy = new BusyReads();
   readonly #opened: Counter;
   readonly #conflicts: Readonly<Record<'read' | 'check' | 'range', Counter>>;
 
@@ -161,6 +178,7 @@ export class TxnViews implements TransactionViews {
     if (admitting instanceof Promise) request.onQueued?.();
     const place = admitting instanceof Promise ? await admitting : admitting;
     const groups = this.#firstGroupsOf(open);
+    const reopenUntilMs = this.#deps.clock.monotonic() + REOPEN_FOR_MS;
     for (let reopens = 0; ; reopens++) {
       if (place.permit > 0) await this.#inFlight.after(txn.reads, IN_FLIGHT_WAIT_MS, async () => {});
       const round = this.#leaders.baselinesFor(groups);
@@ -173,7 +191,9 @@ export class TxnViews implements TransactionViews {
           'a view has one baseline per member',
           new Set(baselines.map(({ member }) => member)).size > remote.length,
         );
-      const result = await this.#get({ baselines, instant: baselines[0]!.serial }, request);
+      let result = await this.#get({ baselines, instant: baselines[0]!.serial }, request);
+      const isLast = reopens === REOPENS_MAX || this.#deps.clock.monotonic() >= reopenUntilMs;
+      if (result === 'written' && isLast && !request.cancelled) result = await this.#getAtLaterInstant(request);
       if (typeof result !== 'string') {
         const openPartial = (): Uint8Array =>
           this.#partial.open(baselines, txn.reads.map(rangeOfKey), cachedBaselines, txn.consistency);
@@ -227,23 +247,34 @@ export class TxnViews implements TransactionViews {
     return page;
   }
 
-  async readUnchanged(request: TxnRequest): Promise<TxnResult | undefined> {
+  async readUnchanged(request: TxnRequest, waitsForLocks: boolean): Promise<TxnResult | undefined> {
+    const { clock, store } = this.#deps;
     const { txn } = request;
     const split = this.#partsOf(request);
-    for (let attempt = 0; attempt < UNCHANGED_ATTEMPTS_MAX; attempt++) {
-      const round = this.#leaders.baselinesFor(split.parts.map(({ group }) => group));
+    const groups = split.parts.map(({ group }) => group);
+    // An attempt that asks other leaders takes more round trips than the snapshot.
+    const isRemote = !groups.every((group) => store.log.mayLead(group));
+    if (!waitsForLocks && this.#busy.skips(txn)) return undefined;
+    const startMs = clock.monotonic();
+    for (let attempt = 0; attempt < (isRemote ? 1 : UNCHANGED_ATTEMPTS_MAX); attempt++) {
+      const round = this.#leaders.baselinesFor(groups);
       const others = round === undefined ? [] : await round;
       const baselines = [this.#baselines.issue('request'), ...others];
-      let verdict: TxnVerdict | ConflictCause;
+      const limitMs = Math.max(UNCHANGED_MS_MIN, UNCHANGED_ROUND_TRIPS_MAX * (clock.monotonic() - startMs));
+      const mayWait = !waitsForLocks && (isRemote || groups.some((group) => store.tableOf(group)?.hasLocks));
+      let verdict: TxnVerdict | ConflictCause | undefined;
       try {
-        verdict = await this.#evaluate({ baselines }, split, txn.consistency, request);
+        const evaluation = this.#evaluate({ baselines }, split, txn.consistency, request);
+        verdict = await (mayWait ? within(clock, Math.min(limitMs, FAILOVER_MS), evaluation) : evaluation);
       } catch (error) {
         // Another leader has found its values too large, but a failed check would outrank that.
         if (txn.checks.length > 0 && asNodeError(error).code === 'INVALID_ARGUMENT') return undefined;
         throw error;
       }
-      if (typeof verdict !== 'string') return this.#resultOf(txn, verdict);
+      if (typeof verdict === 'object') return this.#resultOf(txn, verdict);
+      if (clock.monotonic() - startMs >= REOPEN_FOR_MS) break;
     }
+    if (clock.monotonic() - startMs >= SLOW_ATTEMPT_MS) this.#busy.add(txn);
     return undefined;
   }
 
@@ -394,10 +425,25 @@ export class TxnViews implements TransactionViews {
   async #get(registered: RegisteredRead, request: TxnRequest): Promise<TxnSuccess | ConflictCause> {
     const verdict = await this.#evaluate(registered, this.#partsOf(request), request.txn.consistency, request);
     if (typeof verdict === 'string') return verdict;
-    const result = this.#resultOf(request.txn, verdict);
-    // Hide the expiry. A touch, which only renews a TTL, changes it but keeps the version, so the commit's check would
-    // not notice.
-    return { ...result, reads: result.reads.map((read) => (read?.expiresAtMs ? { ...read, expiresAtMs: 0 } : read)) };
+    return withoutExpiries(this.#resultOf(request.txn, verdict));
+  }
+
+  /**
+   * For a first read whose keys keep changing: reads them as a transaction without writes does. Its instant follows the
+   * view's baselines and precedes the further reads, which therefore hold at that instant too.
+   */
+  async #getAtLaterInstant(request: TxnRequest): Promise<TxnSuccess> {
+    const { txn, deadlineMs, trace, holder } = request;
+    const result = await this.#deps.forwarder.txn({
+      txn,
+      identity: undefined,
+      deadlineMs,
+      cancelled: false,
+      trace,
+      holder,
+    });
+    this.#baselines.forgetConfirmations();
+    return withoutExpiries(result as TxnSuccess);
   }
 
   #resultOf(txn: Txn, verdict: TxnVerdict): TxnSuccess {

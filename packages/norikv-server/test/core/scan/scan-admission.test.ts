@@ -73,6 +73,19 @@ test('a scan is refused with a retryable error when the queue is full (rule 13)'
   await Promise.all(all);
 });
 
+test('scans that wait for a round trip have no slot, but count as queued (rule 13)', async () => {
+  const admission = new ScanAdmission(systemClock, testRefusals());
+  const { release, read: roundTrip } = held();
+  const nothing = async () => 'read';
+  const waiting = (count: number) => Array.from({ length: count }, () => admission.run(FOREVER, nothing, roundTrip));
+  const all = waiting(1023);
+  expect(await admission.run(FOREVER, nothing)).toBe('read');
+  all.push(admission.run(FOREVER, () => admission.whileBlocked(roundTrip()).then(nothing)));
+  await expect(waiting(1)[0]).rejects.toMatchObject({ code: 'RESOURCE_EXHAUSTED' });
+  release();
+  await Promise.all(all);
+});
+
 test('the users of the waiting scans take turns (rule 28)', async () => {
   const admission = new ScanAdmission(systemClock, testRefusals(), {}, 1);
   const order: string[] = [];

@@ -5,6 +5,7 @@ const snapshots = testsOf('wiring/snapshots.integration');
 const waits = testsOf('wiring/snapshot-waits.integration');
 const prefixes = testsOf('wiring/snapshot-prefixes.integration');
 const instant = testsOf('wiring/instant-reads.integration');
+const sharded = testsOf('wiring/sharded-reads.integration');
 
 export const DIRECTED_SNAPSHOT_MUTANTS: readonly DirectedMutant[] = [
   directed(
@@ -139,11 +140,7 @@ export const DIRECTED_SNAPSHOT_MUTANTS: readonly DirectedMutant[] = [
     'snapshot-waits-for-a-replaced-leader',
     waits('its silent leader is replaced'),
     'An attempt outlasts an election.',
-    patch(
-      'core/snapshots/snapshot-cuts',
-      'leaders.unlessReplaced(groups, id, step(this.#member(id)))',
-      'step(this.#member(id))',
-    ),
+    patch('core/snapshots/snapshot-cuts', 'leaders.unlessReplaced(groups, id, call)', 'call'),
   ),
   directed(
     'snapshot-outlasts-its-freeze',
@@ -216,6 +213,38 @@ export const DIRECTED_SNAPSHOT_MUTANTS: readonly DirectedMutant[] = [
     instant('an expiry without an earlier write'),
     'A page of several groups is returned although a key has expired.',
     patch('core/transact/change-detector', "return 'expired';", 'return undefined;'),
+  ),
+  directed(
+    'page-misses-deletes',
+    sharded('their own cursor'),
+    'The cursor of a page hides the deletes since its baseline.',
+    patch('core/scan/local-scan-reader', ', witness?.seq', ''),
+  ),
+  directed(
+    'scan-joins-running-barriers',
+    sharded('share their barriers'),
+    'A scan uses read barriers that began before it arrived.',
+    patch('core/store/shared-barriers', '    this.#next = undefined;\n', ''),
+    patch('core/store/shared-barriers', '      onSettled();', '      this.#next = undefined; onSettled();'),
+  ),
+  directed(
+    'partial-cut-reads-a-key-in-doubt',
+    sharded('whose home has none of its keys'),
+    'A pinner reads a key whose transaction has its home outside the cut.',
+    patch('core/snapshots/commit-freezes', 'new Set(inDoubt)', 'new Set()'),
+  ),
+  directed(
+    'partial-cut-without-homes',
+    sharded('a range validation in a home'),
+    'A partial cut takes a part for undecided without its home.',
+    patch('core/snapshots/commit-freezes', 'new Set(inDoubt)', 'new Set()'),
+    patch('core/snapshots/snapshot-cuts', 'attempt.mayWiden && ', 'false && '),
+  ),
+  directed(
+    'view-confirmed-before-its-instant',
+    sharded('the first read of a view'),
+    'A barrier from before the instant of a view serves its reads.',
+    patch('core/transact/txn-views', 'this.#baselines.forgetConfirmations();', ''),
   ),
   directed(
     'page-with-remote-parts',

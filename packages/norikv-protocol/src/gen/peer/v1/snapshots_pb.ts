@@ -10,7 +10,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file peer/v1/snapshots.proto.
  */
 export const file_peer_v1_snapshots: GenFile = /*@__PURE__*/
-  fileDesc("ChdwZWVyL3YxL3NuYXBzaG90cy5wcm90bxIHcGVlci52MSJkCg5TbmFwc2hvdFRpY2tldBIKCgJpZBgBIAEoCRIMCgR1c2VyGAIgASgJEhAKCGltcGxpY2l0GAMgASgIEhQKDHRydXN0c19sZWFzZRgEIAEoCBIQCghwcmlvcml0eRgFIAEoDSJ+CgxTbmFwc2hvdFZpZXcSCwoDY3V0GAEgASgJEicKBnRpY2tldBgCIAEoCzIXLnBlZXIudjEuU25hcHNob3RUaWNrZXQSDwoHaG9sZGVycxgDIAMoCRIXCg9ob2xkZXJfb2ZfZ3JvdXAYBCADKA0SDgoGcHJlZml4GAUgASgMIg4KDFNuYXBzaG90RG9uZSJSChNTbmFwc2hvdE9wZW5SZXF1ZXN0EicKBnRpY2tldBgBIAEoCzIXLnBlZXIudjEuU25hcHNob3RUaWNrZXQSEgoKdGltZW91dF9tcxgCIAEoDSJhChJTbmFwc2hvdFBpblJlcXVlc3QSJwoGdGlja2V0GAEgASgLMhcucGVlci52MS5TbmFwc2hvdFRpY2tldBISCgp0aW1lb3V0X21zGAIgASgNEg4KBnByZWZpeBgDIAEoDCIiChNTbmFwc2hvdEhvbGRSZXF1ZXN0EgsKA2N1dBgBIAEoCSJPChBTbmFwc2hvdFBvc2l0aW9uEg0KBWdyb3VwGAEgASgNEgwKBHRlcm0YAiABKAESDQoFaW5kZXgYAyABKAESDwoHdGltZV9tcxgEIAEoASJkChRTbmFwc2hvdEhvbGRSZXNwb25zZRIRCglwb3NpdGlvbnMYASABKAwSEAoIcHJlcGFyZWQYAiADKAkSEQoJY29tbWl0dGVkGAMgAygJEhQKDGhhc19wcmVwYXJlZBgEIAEoCCJ1ChZTbmFwc2hvdFJlbGVhc2VSZXF1ZXN0EgsKA2N1dBgBIAEoCRIRCglwb3NpdGlvbnMYAiABKAwSEQoJY29tbWl0dGVkGAMgAygJEigKB3RpY2tldHMYBCADKAsyFy5wZWVyLnYxLlNuYXBzaG90VGlja2V0IlAKF1NuYXBzaG90UmVsZWFzZVJlc3BvbnNlEhMKC3VuY29uZmlybWVkGAEgAygNEhQKB3Jlc3RfbXMYAiABKAFIAIgBAUIKCghfcmVzdF9tcyJYChJTbmFwc2hvdEdldFJlcXVlc3QSCwoDY3V0GAEgASgJEicKBnRpY2tldBgCIAEoCzIXLnBlZXIudjEuU25hcHNob3RUaWNrZXQSDAoEa2V5cxgDIAMoDCJSCg1TbmFwc2hvdFZhbHVlEg0KBXZhbHVlGAEgASgMEgwKBHRlcm0YAiABKAESDQoFaW5kZXgYAyABKAESFQoNZXhwaXJlc19hdF9tcxgEIAEoASI9ChNTbmFwc2hvdEdldFJlc3BvbnNlEiYKBnZhbHVlcxgBIAMoCzIWLnBlZXIudjEuU25hcHNob3RWYWx1ZSJtChNTbmFwc2hvdFNjYW5SZXF1ZXN0EgsKA2N1dBgBIAEoCRInCgZ0aWNrZXQYAiABKAsyFy5wZWVyLnYxLlNuYXBzaG90VGlja2V0EgwKBHBhcnQYAyABKAwSEgoKY291bnRfb25seRgEIAEoCCIzChRTbmFwc2hvdFNjYW5SZXNwb25zZRIMCgRwYXJ0GAEgASgMEg0KBWNvdW50GAIgASgBIk8KF1NuYXBzaG90RGVzY3JpYmVSZXF1ZXN0EgsKA2N1dBgBIAEoCRInCgZ0aWNrZXQYAiABKAsyFy5wZWVyLnYxLlNuYXBzaG90VGlja2V0Il0KGFNuYXBzaG90RGVzY3JpYmVSZXNwb25zZRIsCglwb3NpdGlvbnMYASADKAsyGS5wZWVyLnYxLlNuYXBzaG90UG9zaXRpb24SEwoLbG9ja2VkX2tleXMYAiADKAwiXQoUU25hcHNob3RDbG9zZVJlcXVlc3QSCwoDY3V0GAEgASgJEicKBnRpY2tldBgCIAEoCzIXLnBlZXIudjEuU25hcHNob3RUaWNrZXQSDwoHbWVzc2FnZRgDIAEoCTLtBAoJU25hcHNob3RzEjsKBE9wZW4SHC5wZWVyLnYxLlNuYXBzaG90T3BlblJlcXVlc3QaFS5wZWVyLnYxLlNuYXBzaG90VmlldxI5CgNQaW4SGy5wZWVyLnYxLlNuYXBzaG90UGluUmVxdWVzdBoVLnBlZXIudjEuU25hcHNob3RWaWV3Ej4KB1ByZXBhcmUSHC5wZWVyLnYxLlNuYXBzaG90SG9sZFJlcXVlc3QaFS5wZWVyLnYxLlNuYXBzaG90RG9uZRJDCgRIb2xkEhwucGVlci52MS5TbmFwc2hvdEhvbGRSZXF1ZXN0Gh0ucGVlci52MS5TbmFwc2hvdEhvbGRSZXNwb25zZRJMCgdSZWxlYXNlEh8ucGVlci52MS5TbmFwc2hvdFJlbGVhc2VSZXF1ZXN0GiAucGVlci52MS5TbmFwc2hvdFJlbGVhc2VSZXNwb25zZRJACgNHZXQSGy5wZWVyLnYxLlNuYXBzaG90R2V0UmVxdWVzdBocLnBlZXIudjEuU25hcHNob3RHZXRSZXNwb25zZRJDCgRTY2FuEhwucGVlci52MS5TbmFwc2hvdFNjYW5SZXF1ZXN0Gh0ucGVlci52MS5TbmFwc2hvdFNjYW5SZXNwb25zZRJPCghEZXNjcmliZRIgLnBlZXIudjEuU25hcHNob3REZXNjcmliZVJlcXVlc3QaIS5wZWVyLnYxLlNuYXBzaG90RGVzY3JpYmVSZXNwb25zZRI9CgVDbG9zZRIdLnBlZXIudjEuU25hcHNob3RDbG9zZVJlcXVlc3QaFS5wZWVyLnYxLlNuYXBzaG90RG9uZWIGcHJvdG8z");
+  fileDesc("ChdwZWVyL3YxL3NuYXBzaG90cy5wcm90bxIHcGVlci52MSJkCg5TbmFwc2hvdFRpY2tldBIKCgJpZBgBIAEoCRIMCgR1c2VyGAIgASgJEhAKCGltcGxpY2l0GAMgASgIEhQKDHRydXN0c19sZWFzZRgEIAEoCBIQCghwcmlvcml0eRgFIAEoDSJ+CgxTbmFwc2hvdFZpZXcSCwoDY3V0GAEgASgJEicKBnRpY2tldBgCIAEoCzIXLnBlZXIudjEuU25hcHNob3RUaWNrZXQSDwoHaG9sZGVycxgDIAMoCRIXCg9ob2xkZXJfb2ZfZ3JvdXAYBCADKA0SDgoGcHJlZml4GAUgASgMIg4KDFNuYXBzaG90RG9uZSJSChNTbmFwc2hvdE9wZW5SZXF1ZXN0EicKBnRpY2tldBgBIAEoCzIXLnBlZXIudjEuU25hcHNob3RUaWNrZXQSEgoKdGltZW91dF9tcxgCIAEoDSJhChJTbmFwc2hvdFBpblJlcXVlc3QSJwoGdGlja2V0GAEgASgLMhcucGVlci52MS5TbmFwc2hvdFRpY2tldBISCgp0aW1lb3V0X21zGAIgASgNEg4KBnByZWZpeBgDIAEoDCJWChNTbmFwc2hvdEhvbGRSZXF1ZXN0EgsKA2N1dBgBIAEoCRIOCgZncm91cHMYAiADKA0SEAoIaXNfYWxvbmUYAyABKAgSEAoIbGltaXRfbXMYBCABKA0iTwoQU25hcHNob3RQb3NpdGlvbhINCgVncm91cBgBIAEoDRIMCgR0ZXJtGAIgASgBEg0KBWluZGV4GAMgASgBEg8KB3RpbWVfbXMYBCABKAEiegoUU25hcHNob3RIb2xkUmVzcG9uc2USEQoJcG9zaXRpb25zGAEgASgMEhAKCHByZXBhcmVkGAIgAygJEhEKCWNvbW1pdHRlZBgDIAMoCRIUCgxoYXNfcHJlcGFyZWQYBCABKAgSFAoMa25vd3NfZG91YnRzGAUgASgIIocBChZTbmFwc2hvdFJlbGVhc2VSZXF1ZXN0EgsKA2N1dBgBIAEoCRIRCglwb3NpdGlvbnMYAiABKAwSEQoJY29tbWl0dGVkGAMgAygJEigKB3RpY2tldHMYBCADKAsyFy5wZWVyLnYxLlNuYXBzaG90VGlja2V0EhAKCGluX2RvdWJ0GAUgAygJIlAKF1NuYXBzaG90UmVsZWFzZVJlc3BvbnNlEhMKC3VuY29uZmlybWVkGAEgAygNEhQKB3Jlc3RfbXMYAiABKAFIAIgBAUIKCghfcmVzdF9tcyJYChJTbmFwc2hvdEdldFJlcXVlc3QSCwoDY3V0GAEgASgJEicKBnRpY2tldBgCIAEoCzIXLnBlZXIudjEuU25hcHNob3RUaWNrZXQSDAoEa2V5cxgDIAMoDCJSCg1TbmFwc2hvdFZhbHVlEg0KBXZhbHVlGAEgASgMEgwKBHRlcm0YAiABKAESDQoFaW5kZXgYAyABKAESFQoNZXhwaXJlc19hdF9tcxgEIAEoASI9ChNTbmFwc2hvdEdldFJlc3BvbnNlEiYKBnZhbHVlcxgBIAMoCzIWLnBlZXIudjEuU25hcHNob3RWYWx1ZSJtChNTbmFwc2hvdFNjYW5SZXF1ZXN0EgsKA2N1dBgBIAEoCRInCgZ0aWNrZXQYAiABKAsyFy5wZWVyLnYxLlNuYXBzaG90VGlja2V0EgwKBHBhcnQYAyABKAwSEgoKY291bnRfb25seRgEIAEoCCIzChRTbmFwc2hvdFNjYW5SZXNwb25zZRIMCgRwYXJ0GAEgASgMEg0KBWNvdW50GAIgASgBIk8KF1NuYXBzaG90RGVzY3JpYmVSZXF1ZXN0EgsKA2N1dBgBIAEoCRInCgZ0aWNrZXQYAiABKAsyFy5wZWVyLnYxLlNuYXBzaG90VGlja2V0Il0KGFNuYXBzaG90RGVzY3JpYmVSZXNwb25zZRIsCglwb3NpdGlvbnMYASADKAsyGS5wZWVyLnYxLlNuYXBzaG90UG9zaXRpb24SEwoLbG9ja2VkX2tleXMYAiADKAwiXQoUU25hcHNob3RDbG9zZVJlcXVlc3QSCwoDY3V0GAEgASgJEicKBnRpY2tldBgCIAEoCzIXLnBlZXIudjEuU25hcHNob3RUaWNrZXQSDwoHbWVzc2FnZRgDIAEoCTLtBAoJU25hcHNob3RzEjsKBE9wZW4SHC5wZWVyLnYxLlNuYXBzaG90T3BlblJlcXVlc3QaFS5wZWVyLnYxLlNuYXBzaG90VmlldxI5CgNQaW4SGy5wZWVyLnYxLlNuYXBzaG90UGluUmVxdWVzdBoVLnBlZXIudjEuU25hcHNob3RWaWV3Ej4KB1ByZXBhcmUSHC5wZWVyLnYxLlNuYXBzaG90SG9sZFJlcXVlc3QaFS5wZWVyLnYxLlNuYXBzaG90RG9uZRJDCgRIb2xkEhwucGVlci52MS5TbmFwc2hvdEhvbGRSZXF1ZXN0Gh0ucGVlci52MS5TbmFwc2hvdEhvbGRSZXNwb25zZRJMCgdSZWxlYXNlEh8ucGVlci52MS5TbmFwc2hvdFJlbGVhc2VSZXF1ZXN0GiAucGVlci52MS5TbmFwc2hvdFJlbGVhc2VSZXNwb25zZRJACgNHZXQSGy5wZWVyLnYxLlNuYXBzaG90R2V0UmVxdWVzdBocLnBlZXIudjEuU25hcHNob3RHZXRSZXNwb25zZRJDCgRTY2FuEhwucGVlci52MS5TbmFwc2hvdFNjYW5SZXF1ZXN0Gh0ucGVlci52MS5TbmFwc2hvdFNjYW5SZXNwb25zZRJPCghEZXNjcmliZRIgLnBlZXIudjEuU25hcHNob3REZXNjcmliZVJlcXVlc3QaIS5wZWVyLnYxLlNuYXBzaG90RGVzY3JpYmVSZXNwb25zZRI9CgVDbG9zZRIdLnBlZXIudjEuU25hcHNob3RDbG9zZVJlcXVlc3QaFS5wZWVyLnYxLlNuYXBzaG90RG9uZWIGcHJvdG8z");
 
 /**
  * One caller's claim on a cut.
@@ -82,7 +82,7 @@ export type SnapshotView = Message<"peer.v1.SnapshotView"> & {
   holders: string[];
 
   /**
-   * For each data group in order, a position in `holders`.
+   * For each data group in order, a position in `holders`. It is 0 for a group that a partial cut lacks.
    *
    * @generated from field: repeated uint32 holder_of_group = 4;
    */
@@ -168,6 +168,8 @@ export const SnapshotPinRequestSchema: GenMessage<SnapshotPinRequest> = /*@__PUR
   messageDesc(file_peer_v1_snapshots, 4);
 
 /**
+ * Release 0.8.0 ignores all fields but `cut`, which is safe.
+ *
  * @generated from message peer.v1.SnapshotHoldRequest
  */
 export type SnapshotHoldRequest = Message<"peer.v1.SnapshotHoldRequest"> & {
@@ -175,6 +177,27 @@ export type SnapshotHoldRequest = Message<"peer.v1.SnapshotHoldRequest"> & {
    * @generated from field: string cut = 1;
    */
   cut: string;
+
+  /**
+   * For a partial cut: the groups to hold. Empty: all that the callee leads.
+   *
+   * @generated from field: repeated uint32 groups = 2;
+   */
+  groups: number[];
+
+  /**
+   * The partial cut has no other holder, so the callee need not stop committing.
+   *
+   * @generated from field: bool is_alone = 3;
+   */
+  isAlone: boolean;
+
+  /**
+   * When the hold ends by itself, from 250 to 1,000. 0: 250.
+   *
+   * @generated from field: uint32 limit_ms = 4;
+   */
+  limitMs: number;
 };
 
 /**
@@ -251,6 +274,13 @@ export type SnapshotHoldResponse = Message<"peer.v1.SnapshotHoldResponse"> & {
    * @generated from field: bool has_prepared = 4;
    */
   hasPrepared: boolean;
+
+  /**
+   * The callee honours `SnapshotReleaseRequest.in_doubt`.
+   *
+   * @generated from field: bool knows_doubts = 5;
+   */
+  knowsDoubts: boolean;
 };
 
 /**
@@ -287,6 +317,13 @@ export type SnapshotReleaseRequest = Message<"peer.v1.SnapshotReleaseRequest"> &
    * @generated from field: repeated peer.v1.SnapshotTicket tickets = 4;
    */
   tickets: SnapshotTicket[];
+
+  /**
+   * The prepared parts whose homes are not in the partial cut. A read of a key that one writes fails with COMPACTED.
+   *
+   * @generated from field: repeated string in_doubt = 5;
+   */
+  inDoubt: string[];
 };
 
 /**

@@ -255,7 +255,7 @@ describe('three leaders', () => {
     ['a get on a third leader', 8, 3, async (tx) => [await tx.get(a), await tx.get(b), await tx.get(c)]],
     ['one request for keys of several leaders', 5, 3, (tx) => tx.getMany([a, b, c])],
     ['a count and a put within one hash tag', 4, 2, async (tx) => tx.put(a, `${await tx.count({ prefix: a })}`)],
-    ['a count without a hash tag, and a put', 10, 6, async (tx) => tx.put(a, `${await tx.count({ prefix: 'p' })}`)],
+    ['a count without a hash tag, and a put', 9, 6, async (tx) => tx.put(a, `${await tx.count({ prefix: 'p' })}`)],
   ];
   test.each(
     works.flatMap(([name, linearizable, lease, work]) =>

@@ -251,17 +251,17 @@ export class TxnViews implements TransactionViews {
     const { clock, store } = this.#deps;
     const { txn } = request;
     const split = this.#partsOf(request);
-    const groups = split.parts.map(({ group }) => group);
+    const needed = split.parts.map(({ group }) => group);
     // An attempt that asks other leaders takes more round trips than the snapshot.
-    const isRemote = !groups.every((group) => store.log.mayLead(group));
+    const isRemote = !needed.every((group) => store.log.mayLead(group));
     if (!waitsForLocks && this.#busy.skips(txn)) return undefined;
     const startMs = clock.monotonic();
     for (let attempt = 0; attempt < (isRemote ? 1 : UNCHANGED_ATTEMPTS_MAX); attempt++) {
-      const round = this.#leaders.baselinesFor(groups);
+      const round = this.#leaders.baselinesFor(needed);
       const others = round === undefined ? [] : await round;
       const baselines = [this.#baselines.issue('request'), ...others];
       const limitMs = Math.max(UNCHANGED_MS_MIN, UNCHANGED_ROUND_TRIPS_MAX * (clock.monotonic() - startMs));
-      const mayWait = !waitsForLocks && (isRemote || groups.some((group) => store.tableOf(group)?.hasLocks));
+      const mayWait = !waitsForLocks && (isRemote || needed.some((group) => store.tableOf(group)?.hasLocks));
       let verdict: TxnVerdict | ConflictCause | undefined;
       try {
         const evaluation = this.#evaluate({ baselines }, split, txn.consistency, request);

@@ -114,6 +114,15 @@ test('24 groups fill their own table, are no peer of the default, and are named 
   expect(benchmarkBlocks(withMany(150)).losses).toContain('| 24 Raft groups: puts, 16 callers | 150/s | etcd: 300/s |');
 });
 
+test('spread leaders have a table of their own, and are no peer of the other clusters', () => {
+  const all = { ...runs, '24-groups': new Array(3).fill({ perSecond: 600 }) };
+  all['24-spread'] = new Array(3).fill({ perSecond: 150 });
+  const blocks = benchmarkBlocks(collect(published, [{ ...record, variants: Object.keys(all), runs: all }]).published);
+  expect(blocks.groups).toContain('| puts, 16 callers | 900/s | 600/s | 300/s | 2.00 ± 0.00 |');
+  expect(blocks.spread).toContain('| puts, 16 callers | 900/s | 150/s | 300/s | **0.50 ± 0.00** |');
+  expect(blocks.losses).toContain('| 24 Raft groups, spread leaders: puts, 16 callers | 150/s | etcd: 300/s |');
+});
+
 test('a comparison with NoriKV itself fills its own table, and is no loss', () => {
   const runs = { encrypted: [{ perSecond: 800 }], plaintext: [{ perSecond: 900 }] };
   const encrypted = { ...record, suite: 'encryption', id: 'put-512', variants: Object.keys(runs), runs };

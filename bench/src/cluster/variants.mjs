@@ -6,7 +6,7 @@ import { freePorts } from 'nori-testkit';
 import { runCommand } from '../backup/commands.mjs';
 import { childrenOf, cpuSecondsOf } from '../process-stats.mjs';
 import { sum } from '../runner/compare.mjs';
-import { MANY_GROUPS } from '../runner/peers.mjs';
+import { MANY_GROUPS, SPREAD_GROUPS } from '../runner/peers.mjs';
 import { removeDirectory, syncDisks, temporaryPath } from '../storage/children.mjs';
 import { openNori } from './nori-cluster.mjs';
 import { openPeerProxies } from './peer-delay.mjs';
@@ -32,6 +32,7 @@ const PRESETS = {
   uncompressed: { compression: 'none' },
   one: { workers: 1 },
   [MANY_GROUPS]: { 'replication-groups': 24 },
+  [SPREAD_GROUPS]: { 'replication-groups': 24, 'leader-placement': 'spread' },
 };
 const IDLE = { cores: 0.15, coresPerProcess: 0.03, sampleMs: 200 };
 

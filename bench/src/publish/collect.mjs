@@ -1,6 +1,6 @@
 // Replaces published rows with saved results, and refuses those that cannot stand on the page.
 import { BUSY_PERCENT_MAX } from '../runner/baseline.mjs';
-import { MANY_GROUPS } from '../runner/peers.mjs';
+import { SHARDED } from '../runner/peers.mjs';
 import { samplesOf } from '../runner/rows.mjs';
 import { ROWS, TABLES } from './rows.mjs';
 
@@ -15,7 +15,7 @@ import { ROWS, TABLES } from './rows.mjs';
 
 /** Options that change how long a workload is measured, but not what is measured. */
 const TIMING = ['rounds', 'loads', 'windowMs', 'warmupMs', 'durationS', 'warmupS', 'settleS'];
-const PEERS = [...Object.values(TABLES).flatMap(({ peers }) => peers), MANY_GROUPS];
+const PEERS = [...Object.values(TABLES).flatMap(({ peers }) => peers), ...SHARDED];
 
 /** @type {(row: import('./rows.mjs').Row, record: any) => string[]} The first is saved as `nori`. */
 const storesOf = (row, { variants }) =>

@@ -2,7 +2,7 @@
 import { kibibytes, microseconds, milliseconds, rate } from '../figures.mjs';
 import { median } from '../median.mjs';
 import { geometricMean, pairedRatio } from '../runner/compare.mjs';
-import { MANY_GROUPS } from '../runner/peers.mjs';
+import { MANY_GROUPS, SHARDED, SPREAD_GROUPS } from '../runner/peers.mjs';
 import { grid } from '../runner/report.mjs';
 import { NODES, TARGETS } from '../suites/targets.mjs';
 import { ratioChart } from './chart.mjs';
@@ -52,6 +52,7 @@ const OWN_NAMES = {
 };
 /** By suite, the prefix of a row that measures a library instead of the server. */
 const LIBRARIES = { storage: 'nori-lsm: ', embedding: 'nori-lsm: ', raft: 'nori-raft: ' };
+const SHARDED_NAMES = { [MANY_GROUPS]: '24 Raft groups: ', [SPREAD_GROUPS]: '24 Raft groups, spread leaders: ' };
 const PROGRAMS = [
   'etcd',
   'valkey',
@@ -80,8 +81,8 @@ const gridOf = (published, head, rows) => {
 
 /** @type {(row: Row, published: Published, own?: string) => Result} Above 1, `ratio` favours the variant `own`. */
 export const resultOf = (row, { samples: { [row.id]: samples } }, own = 'nori') => {
-  const { nori: _, [MANY_GROUPS]: __, ...peers } = samples;
-  const [best] = Object.entries(peers)
+  const [best] = Object.entries(samples)
+    .filter(([store]) => store !== 'nori' && !SHARDED.includes(store))
     .map(([peer, theirs]) => ({
       peer,
       ...(row.smallerIsBetter ? pairedRatio(samples[own], theirs) : pairedRatio(theirs, samples[own])),
@@ -112,11 +113,11 @@ const resultsOf = (published, ...tables) =>
     .flatMap((name) => TABLES[name].rows)
     .flatMap((row) => (row.id in published.samples ? resultOf(row, published) : []));
 
-/** @type {(published: Published) => Result[]} The rows that were also measured with 24 groups, judged by those. */
-const manyGroupsResults = (published) =>
+/** @type {(published: Published, variant: string) => Result[]} The rows with a variant of 24 groups, judged by it. */
+const shardedResults = (published, variant) =>
   resultsOf(published, ...Object.keys(TABLES))
-    .filter(({ figures }) => MANY_GROUPS in figures)
-    .map((row) => resultOf(row, published, MANY_GROUPS));
+    .filter(({ figures }) => variant in figures)
+    .map((row) => resultOf(row, published, variant));
 
 /** @type {(published: Published, results: Result[], columns: Record<string, string>, name: string) => string} */
 const comparisonOf = (published, results, columns, name) => {
@@ -144,10 +145,10 @@ const raftSizesOf = (published) => {
   return rows.length === 0 ? unpublished('raft') : gridOf(published, ['Measured', 'RaftNode'], rows);
 };
 
-/** @type {(published: Published) => string} */
-const manyGroupsOf = (published) => {
-  const columns = { nori: 'One group', [MANY_GROUPS]: '24 groups', etcd: 'etcd' };
-  return comparisonOf(published, manyGroupsResults(published), columns, 'cluster transactions ycsb');
+/** @type {(published: Published, variant: string) => string} */
+const shardedOf = (published, variant) => {
+  const columns = { nori: 'One group', [variant]: '24 groups', etcd: 'etcd' };
+  return comparisonOf(published, shardedResults(published, variant), columns, 'cluster transactions ycsb');
 };
 
 /** @type {(published: Published) => string} */
@@ -261,7 +262,9 @@ const lossesOf = (published) => {
   };
   const losses = [
     ...results.flatMap((result) => lossOf(result, 'nori', LIBRARIES[result.suite] ?? '')),
-    ...manyGroupsResults(published).flatMap((result) => lossOf(result, MANY_GROUPS, '24 Raft groups: ')),
+    ...Object.entries(SHARDED_NAMES).flatMap(([variant, prefix]) =>
+      shardedResults(published, variant).flatMap((result) => lossOf(result, variant, prefix)),
+    ),
   ];
   return gridOf(published, ['Where a peer wins', 'NoriKV', 'Peer'], losses);
 };
@@ -270,7 +273,8 @@ const lossesOf = (published) => {
 export const benchmarkBlocks = (published) => ({
   setup: setupOf(published),
   ...Object.fromEntries(Object.keys(TABLES).map((name) => [name, tableOf(published, name)])),
-  groups: manyGroupsOf(published),
+  groups: shardedOf(published, MANY_GROUPS),
+  spread: shardedOf(published, SPREAD_GROUPS),
   'raft-sizes': raftSizesOf(published),
   overload: hasOverload(published) ? overloadBlock(published) : unpublished('overload'),
   curve: hasCurve(published) ? curveBlock(published) : unpublished('clients'),

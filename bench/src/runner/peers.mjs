@@ -15,6 +15,11 @@ const embedded = (store) => async () => {
 
 /** NoriKV with 24 Raft groups instead of its default of one. */
 export const MANY_GROUPS = '24-groups';
+/** The same with the leaders spread over the nodes, as in a cluster that has outgrown one leading node. */
+export const SPREAD_GROUPS = '24-spread';
+export const SHARDED = [MANY_GROUPS, SPREAD_GROUPS];
+/** These have more code to compile, and each node runs it less often. So they warm up this many times as long. */
+export const SHARDED_WARMUPS = 4;
 
 /** @type {Record<string, Probe>} */
 export const PROBES = {
@@ -28,6 +33,7 @@ export const PROBES = {
   'raft-wal': hashicorpVersions,
   'raft-boltdb': hashicorpVersions,
   [MANY_GROUPS]: async () => ({}),
+  [SPREAD_GROUPS]: async () => ({}),
 };
 
 export const PEERS = Object.keys(PROBES);

@@ -1,7 +1,7 @@
 // How suites define workloads and rows, and how a row is judged.
 import { rate } from '../figures.mjs';
 import { geometricMean, mean, pairedRatio, sum } from './compare.mjs';
-import { MANY_GROUPS } from './peers.mjs';
+import { SHARDED } from './peers.mjs';
 
 /**
  * @typedef {import('./compare.mjs').Runs} Runs
@@ -38,8 +38,8 @@ import { MANY_GROUPS } from './peers.mjs';
 /** @type {(of: string, floor: number, goal: number) => { floor: Target, goal: Target }} */
 export const versus = (of, floor, goal) => ({ floor: { times: floor, of }, goal: { times: goal, of } });
 
-/** @type {(workload: Workload) => Workload} Also measures a cluster with 24 Raft groups, in the same rounds. */
-export const withManyGroups = (workload) => ({ ...workload, variants: [...workload.variants, MANY_GROUPS] });
+/** @type {(workload: Workload) => Workload} Also measures two clusters with 24 Raft groups, in the same rounds. */
+export const withManyGroups = (workload) => ({ ...workload, variants: [...workload.variants, ...SHARDED] });
 
 /** @type {(what: string, targets?: Partial<Row>, figure?: Row['figure']) => Row} */
 export const rateRow = (what, targets, figure = 'perSecond') => ({ what, figure, format: rate, ...targets });

@@ -3,6 +3,7 @@ import { connectionSetups } from '../cluster/peers.mjs';
 import { sharedCluster, untilIdle } from '../cluster/variants.mjs';
 import { cpuSecondsOf, loopbackBytes, loopSecondsOf, peakResidentMibOf } from '../process-stats.mjs';
 import { inRounds, sum } from '../runner/compare.mjs';
+import { SHARDED, SHARDED_WARMUPS } from '../runner/peers.mjs';
 import { monotonicMicros } from '../runner/profile.mjs';
 import { startGo } from './generators.mjs';
 
@@ -121,6 +122,9 @@ export const goLoad = ({ operation, callers, warmWith, sizesOf, measuredMs, serv
           ? fastestClient(cluster, plan, tuned, operation)
           : connect(cluster, plan, start));
         sides[variant] = [cluster, generator];
+      }
+      for (const variant of common.variants.filter((each) => SHARDED.includes(each))) {
+        await sides[variant][1].run(nameOf(warmWith ?? operation, variant), (SHARDED_WARMUPS - 1) * common.warmupMs);
       }
       // V8 discards optimized code after some idle seconds, so the variants also warm up in turns.
       const rounds = Math.ceil(common.warmupMs / common.windowMs);

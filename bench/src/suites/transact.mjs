@@ -7,7 +7,7 @@ const GIVEN_UP = zeroRow('… calls that give up');
 /** @type {import('../runner/rows.mjs').Suite} */
 export const transact = {
   about: "Callback transactions, beside etcd's STM and under contention",
-  full: { rounds: 5, nodes: 3, keys: 20_000, valueBytes: 100, windowMs: 1200, warmupMs: 3000, sampleMs: 20_000 },
+  full: { rounds: 5, nodes: 3, keys: 20_000, valueBytes: 100, windowMs: 1200, warmupMs: 7500, sampleMs: 20_000 },
   quick: { rounds: 1, keys: 2000, windowMs: 500, warmupMs: 500, sampleMs: 1000 },
   // The first workload warms the nodes up for longer than the others, before they are compared with etcd.
   workloads: [

@@ -1,7 +1,7 @@
 import { discardShared, sharedCluster, untilIdle } from '../cluster/variants.mjs';
 import { fineMilliseconds, milliseconds } from '../figures.mjs';
 import { inRounds } from '../runner/compare.mjs';
-import { MANY_GROUPS } from '../runner/peers.mjs';
+import { SHARDED, SHARDED_WARMUPS } from '../runner/peers.mjs';
 import { costRow, rateRow, versus, withManyGroups, zeroRow } from '../runner/rows.mjs';
 import { syncDisks } from '../storage/children.mjs';
 import { Session } from '../ycsb/session.mjs';
@@ -37,6 +37,9 @@ const sessionsWith = async (plan, records, variants = plan.variants) => {
 /** @type {(sessions: Record<string, any>, mix: any) => Promise<void>} */
 const warmUp = async (sessions, mix) => {
   for (const session of Object.values(sessions)) await session.tune(mix.like);
+  for (const variant of SHARDED.filter((each) => each in sessions)) {
+    for (let left = SHARDED_WARMUPS - 1; left > 0; left--) await sessions[variant].warmUp(mix);
+  }
   // V8 discards optimized code after some idle seconds, so the variant that is measured first warms up last.
   for (const session of Object.values(sessions).toReversed()) await session.warmUp(mix);
 };
@@ -67,7 +70,7 @@ const loadOnce = async (variant, plan, round) => {
   if (round > 0) await discardShared(variant);
   // The first tenth is not timed. It lets the code of puts and scans warm up.
   const { [variant]: session } = await sessionsWith(plan, smallCount(plan), [variant]);
-  await warmUp({ session }, WORKLOADS.scan);
+  await warmUp({ [variant]: session }, WORKLOADS.scan);
   await session.tune('put');
   const loaded = await session.load(plan.records);
   const fresh = await session.mix(WORKLOADS.scan);
@@ -82,10 +85,13 @@ const load = {
   run: async (plan) => {
     const loadAll = (variants) =>
       inRounds({ variants, rounds: plan.loads }, (variant, round) => loadOnce(variant, plan, round));
-    // No later workload uses this cluster, so it loads first, and leaves the page cache to the others.
-    const many = await loadAll(plan.variants.filter((variant) => variant === MANY_GROUPS));
-    await discardShared(MANY_GROUPS);
-    return { ...(await loadAll(plan.variants.filter((variant) => variant !== MANY_GROUPS))), ...many };
+    // No later workload uses these clusters, so they load first, and leave the page cache to the others.
+    const sharded = {};
+    for (const variant of plan.variants.filter((each) => SHARDED.includes(each))) {
+      Object.assign(sharded, await loadAll([variant]));
+      await discardShared(variant);
+    }
+    return { ...(await loadAll(plan.variants.filter((variant) => !SHARDED.includes(variant)))), ...sharded };
   },
   rows: [
     rateRow('load of all records', versus('etcd', 4, 8)),

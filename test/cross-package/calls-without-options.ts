@@ -42,7 +42,7 @@ export const WITHOUT_OPTIONS = {
   'raft.MemoryNodeNetwork': 'transport disconnect reconnect',
   'raft.WalStorage': `log write createGroup removeGroup compact reserve reserveForPins reservation dropKept shrink
     freeSpace carryEarly stalledMs stats verify close`,
-  'raft.TcpTransport': 'start setPeers send queuedBytes receivedBytes reachable pauseReading resumeReading close',
+  'raft.TcpTransport': 'start setPeers send cork queuedBytes receivedBytes reachable pauseReading resumeReading close',
   'raft.RaftNode': 'status on off',
   'sstable.BlockCache': `pin insertKeyBlock removeKeyBlocks admits admitsScanned insertBlock insert forget
     removeAll clear stats`,

@@ -191,6 +191,11 @@ export class TcpTransport implements PeerTransport {
     return false;
   }
 
+  /** Holds back the frames for a peer and lane until the returned function is called, so that they share a write. */
+  cork(to: NodeId, lane: Lane): () => void {
+    return this.#peers.get(to)?.links[lane].cork() ?? (() => {});
+  }
+
   queuedBytes(to: NodeId, lane: Lane): number {
     return this.#peers.get(to)?.links[lane].queuedBytes ?? 0;
   }

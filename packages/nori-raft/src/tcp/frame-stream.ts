@@ -81,7 +81,7 @@ export class FrameStreamReader {
 export function framesToWrite(frames: readonly Uint8Array[]): Uint8Array[] {
   let copied = 0;
   for (const { length } of frames) copied += LENGTH_BYTES + (length <= COPY_BYTES_MAX ? length : 0);
-  const buffer = new Uint8Array(copied);
+  const buffer = Buffer.allocUnsafe(copied);
   const pieces: Uint8Array[] = [];
   let start = 0;
   let at = 0;

@@ -57,6 +57,7 @@ export class OutgoingLink implements Renewable {
   #queue: Uint8Array[] = [];
   #queuedBytes = 0;
   #writing = false;
+  #isCorked = false;
   #wroteInInterval = false;
   #resolveDrained: (() => void) | undefined;
 
@@ -93,9 +94,20 @@ export class OutgoingLink implements Renewable {
     this.#queue.push(frame);
     this.#queuedBytes += length;
     // Write at once, because the caller may keep the event loop busy. Frames sent during a write are batched.
-    if (this.#state === 'open' && !this.#writing) this.#flush();
+    if (this.#state === 'open' && !this.#writing && !this.#isCorked) this.#flush();
     return true;
   }
+
+  /** See `TcpTransport.cork`. */
+  cork(): () => void {
+    this.#isCorked = true;
+    return this.#uncork;
+  }
+
+  readonly #uncork = (): void => {
+    this.#isCorked = false;
+    this.#flush();
+  };
 
   /** Connects now, skipping any remaining backoff. */
   dial(): void {
@@ -291,7 +303,7 @@ export class OutgoingLink implements Renewable {
     const pieces = framesToWrite(frames);
     this.#writing = true;
     this.#wroteInInterval = true;
-    socket.cork();
+    if (pieces.length > 1) socket.cork();
     for (let i = 0; i < pieces.length - 1; i++) socket.write(pieces[i]!);
     socket.write(pieces[pieces.length - 1]!, (error) => {
       // An error also closes the socket, which has its own handler.
@@ -303,7 +315,7 @@ export class OutgoingLink implements Renewable {
       this.#writing = false;
       this.#flush();
     });
-    socket.uncork();
+    if (pieces.length > 1) socket.uncork();
   }
 
   #takeFrames(): Uint8Array[] {

@@ -1,6 +1,9 @@
 // Flow control for the call frames that go to one peer on one lane. Calls share the connection's queue with Raft, and
 // that queue drops what does not fit. The outbox keeps only a small window of call frames in it and holds the rest, so
 // that Raft frames never wait behind much call traffic and a full queue delays a call frame instead of dropping it.
+//
+// A socket write costs more than a small call does. So while many calls are in flight, the frames of one event loop
+// iteration leave together, with a Raft frame if there is one.
 import type { Clock, TimerHandle } from 'nori-io';
 import type { Lane, PeerTransport } from 'nori-raft';
 
@@ -19,8 +22,12 @@ export interface OutboxItem {
   onSent?(): void;
 }
 
+export interface OutboxConnections extends Pick<PeerTransport, 'send' | 'queuedBytes'> {
+  cork(to: string, lane: Lane): () => void;
+}
+
 export class CallOutbox {
-  readonly #connections: PeerTransport;
+  readonly #connections: OutboxConnections;
   readonly #peer: string;
   readonly #lane: Lane;
   readonly #clock: Clock;
@@ -32,10 +39,12 @@ export class CallOutbox {
   #window: { readonly end: number; readonly bytes: number }[] = [];
   #windowBytes = 0;
   #isOpen = false;
+  /** Whether the held frames wait for the end of this event loop iteration. */
+  #isCollecting = false;
   #poll: TimerHandle | undefined;
   #pollMs = POLL_MIN_MS;
 
-  constructor(connections: PeerTransport, peer: string, lane: Lane, clock: Clock) {
+  constructor(connections: OutboxConnections, peer: string, lane: Lane, clock: Clock) {
     this.#connections = connections;
     this.#peer = peer;
     this.#lane = lane;
@@ -51,21 +60,45 @@ export class CallOutbox {
     return this.#heldBytes;
   }
 
-  push(item: OutboxItem): void {
+  /** @param isBusy whether further frames are likely to follow */
+  push(item: OutboxItem, isBusy: boolean): void {
     this.#held.push(item);
     this.#heldBytes += item.frame.length;
-    if (this.#poll === undefined) this.#drain();
+    if (this.#poll !== undefined || this.#isCollecting) return;
+    this.#isCollecting = isBusy;
+    if (isBusy) this.#clock.nextTurn(this.flush);
+    else this.#drain();
   }
 
-  /** Records that the connection has accepted a Raft frame. */
-  countRaftFrame(bytes: number): void {
-    this.#acceptedBytes += bytes;
+  /** Sends the collected frames now. */
+  readonly flush = (): void => {
+    if (!this.#isCollecting) return;
+    this.#isCollecting = false;
+    const uncork = this.#connections.cork(this.#peer, this.#lane);
+    try {
+      this.#drain();
+    } finally {
+      uncork();
+    }
+  };
+
+  /** Sends a Raft frame at once, ahead of the collected call frames. Returns whether the connection has accepted it. */
+  sendRaftFrame(frame: Uint8Array): boolean {
+    // The flush uncorks.
+    if (this.#isCollecting) this.#connections.cork(this.#peer, this.#lane);
+    try {
+      const isAccepted = this.#connections.send(this.#peer, this.#lane, frame);
+      if (isAccepted) this.#acceptedBytes += frame.length;
+      return isAccepted;
+    } finally {
+      this.flush();
+    }
   }
 
   /** The connection is established. Nothing is sent earlier, because it is not known which process would get it. */
   open(): void {
     this.#isOpen = true;
-    if (this.#poll === undefined) this.#drain();
+    if (this.#poll === undefined && !this.#isCollecting) this.#drain();
   }
 
   /** The connection has ended. Discards everything. */

@@ -7,6 +7,7 @@ import { isApplicant, successorNumber } from '../../domain/cluster/incarnation.j
 import { ByteReader } from '../../domain/codec/byte-reader.js';
 import { readText, writeText } from '../../domain/codec/byte-text.js';
 import { ByteWriter } from '../../domain/codec/byte-writer.js';
+import { pooledBytes } from '../../domain/codec/pooled-bytes.js';
 import { asNodeError, NodeError } from '../../domain/node-error.js';
 import { AFTER_SPLIT, isReadCall, peerCallOf } from '../../domain/peer-calls/call-table.js';
 import { congested } from '../../domain/peer-calls/congestion.js';
@@ -30,6 +31,7 @@ export interface PeerConnections extends PeerTransport {
   setPeers(addresses: ReadonlyMap<string, string>): void;
   setCertificates(certificates: PeerCertificates): void;
   receivedBytes(from: string, lane: Lane): number;
+  cork(to: string, lane: Lane): () => void;
 }
 
 export interface NodeTransportOptions {
@@ -63,6 +65,8 @@ const HELD_BYTES_MAX = 32 * 1024 * 1024;
 /** The first call id is drawn below this, which leaves room to count up within the 53 bits of a varint. */
 const FIRST_CALL_IDS = 2 ** 48;
 const KIND = { request: 1, response: 2, error: 3 } as const;
+/** With fewer calls in flight between two nodes, a frame is written at once. */
+const BUSY_CALLS_MIN = 4;
 const LANES: readonly Lane[] = ['control', 'bulk'];
 
 interface PendingCall {
@@ -85,6 +89,8 @@ interface Connection {
 interface Peer {
   readonly id: string;
   readonly pending: Map<number, PendingCall>;
+  /** The peer's requests that have no response yet. */
+  serving: number;
   readonly outboxes: Readonly<Record<Lane, CallOutbox>>;
   readonly in: Record<Lane, Connection | undefined>;
   readonly out: Record<Lane, Connection | undefined>;
@@ -192,6 +198,7 @@ export class NodeTransport implements PeerTransport, PeerCalls, PeerLinks {
       peer = {
         id,
         pending: new Map(),
+        serving: 0,
         outboxes: perLane((lane) => new CallOutbox(this.#tcp, id, lane, this.#clock)),
         in: perLane(() => undefined),
         out: perLane(() => undefined),
@@ -310,12 +317,10 @@ export class NodeTransport implements PeerTransport, PeerCalls, PeerLinks {
   send(to: string, lane: Lane, frame: Uint8Array, isResponse = false): boolean {
     const peer = this.#peers.get(to);
     const isAllowed = !peer?.out[lane]?.isApplicant && !this.#excludes(to);
-    const isAccepted = isAllowed && this.#tcp.send(to, lane, frame, isResponse);
     // A response bypasses the outgoing queue, and expects nothing in return.
-    if (isResponse) return isAccepted;
-    if (isAccepted) peer?.outboxes[lane].countRaftFrame(frame.length);
-    if (peer !== undefined) peer.isAwaited = true;
-    return isAccepted;
+    if (isResponse || peer === undefined) return isAllowed && this.#tcp.send(to, lane, frame, isResponse);
+    peer.isAwaited = true;
+    return isAllowed && peer.outboxes[lane].sendRaftFrame(frame);
   }
 
   queuedBytes(to: string, lane: Lane): number {
@@ -327,7 +332,10 @@ export class NodeTransport implements PeerTransport, PeerCalls, PeerLinks {
     this.#connected.clear();
     for (const peer of this.#peers.values()) {
       this.#failCalls(peer, 'The node is shutting down.', () => true);
-      for (const lane of LANES) peer.outboxes[lane].close();
+      for (const lane of LANES) {
+        peer.outboxes[lane].flush();
+        peer.outboxes[lane].close();
+      }
     }
     await this.#tcp.close();
   }
@@ -374,13 +382,10 @@ export class NodeTransport implements PeerTransport, PeerCalls, PeerLinks {
       const call: PendingCall = { method, lane, resolve, reject, timer, isSent: false };
       peer.pending.set(id, call);
       peer.isAwaited = true;
-      peer.outboxes[lane].push({
-        frame,
-        isWanted: () => peer.pending.has(id),
-        onSent: () => {
-          call.isSent = true;
-        },
-      });
+      const onSent = (): void => {
+        call.isSent = true;
+      };
+      peer.outboxes[lane].push({ frame, isWanted: () => peer.pending.has(id), onSent }, isBusy(peer));
     });
   }
 
@@ -419,6 +424,7 @@ export class NodeTransport implements PeerTransport, PeerCalls, PeerLinks {
     const { outboxes } = peer;
     let lane: Lane = 'control';
     let frame: Uint8Array;
+    peer.serving++;
     try {
       const method = withoutLayout(request.method);
       // Group 1 has all keys in one layout, and few in the other.
@@ -431,14 +437,16 @@ export class NodeTransport implements PeerTransport, PeerCalls, PeerLinks {
       if (outboxes[laneOf(body)].heldBytes > this.#heldBytesMax && isReadCall(method, request.body)) {
         throw congested(this.nodeId, peer.id);
       }
-      frame = encodeFrame({ ...request, kind: KIND.response, body });
+      frame = encodeFrame({ kind: KIND.response, id: request.id, method: request.method, body });
       lane = laneOf(body);
     } catch (error) {
       frame = encodeFrame({ ...request, kind: KIND.error, body: encodeError(asNodeError(error)) });
     }
+    const wasBusy = isBusy(peer);
+    peer.serving--;
     // A peer that this node cannot dial must not fill its memory.
     if (!outboxes[lane].isOpen && outboxes[lane].heldBytes > this.#heldBytesMax) return;
-    if (isCallerWaiting(lane)) outboxes[lane].push({ frame, isWanted: () => isCallerWaiting(lane) });
+    if (isCallerWaiting(lane)) outboxes[lane].push({ frame, isWanted: () => isCallerWaiting(lane) }, wasBusy);
   }
 }
 
@@ -446,6 +454,8 @@ const perLane = <T>(make: (lane: Lane) => T): Record<Lane, T> => ({ control: mak
 
 const memberConnections = (peer: Peer): Connection[] =>
   LANES.flatMap((lane) => [peer.in[lane] ?? [], peer.out[lane] ?? []].flat()).filter((each) => !each.isApplicant);
+
+const isBusy = ({ pending, serving }: Peer): boolean => pending.size + serving >= BUSY_CALLS_MIN;
 
 const isProbe = (method: PeerMethod): boolean => method === PEER_METHOD.placement;
 
@@ -473,7 +483,7 @@ const connectionEnded = ({ id }: Peer): string => `The connection to node ${id} 
 
 /** @throws NodeError `INTERNAL` if the frame is larger than a peer accepts */
 const encodeFrame = ({ kind, id, method, body }: CallFrame): Uint8Array => {
-  const frame = new ByteWriter(body.length + 32);
+  const frame = new ByteWriter(pooledBytes(body.length + 32));
   frame.u8(CALL_FRAME);
   frame.u8(kind);
   frame.varint(id);

@@ -23,7 +23,8 @@ export const effectRangeOf = (group: GroupId): { readonly gte: Uint8Array; reado
 const keyOf = (group: GroupId, index: number): Uint8Array => {
   const key = Buffer.allocUnsafe(GROUP_BYTES + INDEX_BYTES);
   key.writeUInt16BE(EFFECTS_BASE + group);
-  key.writeBigUInt64BE(BigInt(index), GROUP_BYTES);
+  key.writeUInt32BE(Math.floor(index / 2 ** 32), GROUP_BYTES);
+  key.writeUInt32BE(index >>> 0, GROUP_BYTES + 4);
   return key;
 };
 

@@ -32,7 +32,7 @@ export class Decisions {
   addCommit({ attempt, prepares }: CommitRecord, context: Origin): void {
     const { timeMs, phase, clientId, txn, isPartial, undo, setId } = context;
     const origin = { timeMs, phase, clientId, txn, isPartial, undo, setId };
-    const key = keyBytes(nameOf(attempt));
+    const key = keyBytes(`${nameOf(attempt)}`);
     const parts = prepares.map(({ group, index }) => partName(attempt, group, index));
     this.#attempts.set(key, { origin, parts, ...this.#attempts.get(key) });
   }

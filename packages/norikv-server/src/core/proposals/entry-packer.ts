@@ -1,6 +1,6 @@
 import { LIMITS } from 'norikv-protocol';
 import type { GroupId } from '../../domain/cluster/groups.js';
-import { keyFingerprint } from '../../domain/codec/byte-text.js';
+import { keyFingerprint, textFingerprint } from '../../domain/codec/byte-text.js';
 import { ByteWriter } from '../../domain/codec/byte-writer.js';
 import {
   COPIES_FORMAT,
@@ -11,12 +11,11 @@ import {
   STEP_FORMAT,
   USUAL_FORMAT,
 } from '../../domain/kv/command.js';
-import { hasTouch, keysOf, type Txn } from '../../domain/kv/txn.js';
+import { hasTouch, type Txn } from '../../domain/kv/txn.js';
 import { NodeError } from '../../domain/node-error.js';
 import { readBytesOf } from '../../domain/txn/parts.js';
-import { type AttemptId, type DecideStep, hasCopies, nameOf, takesSharedLocks } from '../../domain/txn/step.js';
+import { type AttemptId, type DecideStep, hasCopies, takesSharedLocks } from '../../domain/txn/step.js';
 import { partBytes } from '../../domain/txn/txn-table.js';
-import { keyBytes } from '../../domain/watch/key-ranges.js';
 import type { ProposedEntry } from '../../ports/replicated-log.js';
 import type { EntryTimeline } from '../../ports/trace.js';
 import { isInternal, isWithdrawn, isWrite, type Proposal, proposalBytes } from './proposal.js';
@@ -166,8 +165,6 @@ const NO_KEYS: readonly number[] = [];
 
 const fingerprintOf = ({ key }: { readonly key: Uint8Array }): number => keyFingerprint(key);
 
-const fingerprintOfText = (text: string): number => keyFingerprint(keyBytes(text));
-
 /** The keys that a transaction checks or reads. */
 const observedKeys = ({ checks, reads }: Txn): readonly number[] =>
   checks.length + reads.length === 0 ? NO_KEYS : [...checks.map(fingerprintOf), ...reads.map(keyFingerprint)];
@@ -188,7 +185,7 @@ const formatOf = (requests: readonly Proposal[]): EntryFormat => {
 };
 
 /** Keeps the steps of one attempt in separate entries. */
-const attemptKey = (attempt: AttemptId): number => fingerprintOfText(nameOf(attempt));
+const attemptKey = ({ home, counter }: AttemptId): number => (Math.imul(counter, 0x9e3779b1) + home) & 0x3fffffff;
 
 const decisionBytesMax = ({ layout: { checks, reads, writes }, votes }: DecideStep): number =>
   votes.reduce(
@@ -229,14 +226,14 @@ const footprintOf = (proposal: Proposal): Footprint => {
       return txnFootprint(proposal.txn, bytes + decisionBytesMax(proposal.step));
     case 'prepare': {
       const { txn, step } = proposal;
-      const exclusive = step.shares ? txn.writes.map(fingerprintOf) : keysOf(txn).map(fingerprintOfText);
+      const exclusive = txn.writes.map(fingerprintOf).concat(step.shares ? NO_KEYS : observedKeys(txn));
       const shared = step.shares ? observedKeys(txn) : NO_KEYS;
       return footprint([...exclusive, attemptKey(step.attempt)], shared, bytes + storedBytesMax(txn));
     }
     case 'resolve': {
       const { part, step } = proposal;
-      const unlocked = part?.keys.filter((key) => !part.shared?.has(key)).map(fingerprintOfText) ?? NO_KEYS;
-      const shared = part?.shared ? Array.from(part.shared.keys(), fingerprintOfText) : NO_KEYS;
+      const unlocked = part?.keys.filter((key) => !part.shared?.has(key)).map(textFingerprint) ?? NO_KEYS;
+      const shared = part?.shared ? Array.from(part.shared.keys(), textFingerprint) : NO_KEYS;
       return footprint([...unlocked, attemptKey(step.attempt)], shared, part ? partBytes(part) : 0);
     }
     case 'sweep':

@@ -44,7 +44,7 @@ export class OutcomeGuard {
   /** Sees each new outcome that is not shared. */
   readonly onDecided = (command: Command, outcome: Outcome): void => {
     const { step } = command;
-    outcome.origin = step?.kind === 'decide' ? nameOf(step.attempt) : hashOfKeys(command, this.#secret);
+    outcome.origin = step?.kind === 'decide' ? step.attempt : hashOfKeys(command, this.#secret);
   };
 
   /** Why a proposal must not receive the outcome that its entry has yielded. */
@@ -52,7 +52,9 @@ export class OutcomeGuard {
     if (proposal.identity === undefined) return undefined;
     if (proposal.kind !== 'decide') return this.refusalOf(proposal, outcome);
     const request = { txn: proposal.whole };
-    if (outcome.origin !== nameOf(proposal.step.attempt)) return this.refusalOf(request, outcome);
+    const { origin } = outcome;
+    if (typeof origin !== 'object' || nameOf(origin) !== nameOf(proposal.step.attempt))
+      return this.refusalOf(request, outcome);
     outcome.origin = hashOfKeys(request, this.#secret);
     return undefined;
   }

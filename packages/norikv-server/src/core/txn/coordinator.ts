@@ -20,6 +20,7 @@ import {
 } from '../../domain/txn/parts.js';
 import {
   type AttemptId,
+  type AttemptName,
   type DecideStep,
   nameOf,
   type PartResult,
@@ -217,7 +218,7 @@ const orThrow = (result: TxnResult | NodeError): TxnResult => {
 export class Coordinator {
   readonly #deps: CoordinatorDependencies;
   /** By name. */
-  readonly #running = new Map<string, Attempt>();
+  readonly #running = new Map<AttemptName, Attempt>();
   readonly #heldParts: Holdings;
   readonly #heldBytes: Holdings;
   #counter = 0;
@@ -382,6 +383,10 @@ export class Coordinator {
   /** Waits for the participant at `firstAt`, and then prepares the others. `busy`: one below it was locked. */
   async #prepareFrom(attempt: Attempt, firstAt: number): Promise<Vote[] | 'busy'> {
     const { parts } = attempt;
+    if (parts.length === 2) {
+      const vote = await this.#prepare(attempt, parts[0]!, { mayWait: true });
+      if (vote !== 'busy') return [vote];
+    }
     // A participant counts as busy until it has voted.
     const votes = new Array<Vote | 'busy'>(parts.length - 1).fill('busy');
     const prepare = async (at: number, { mayWait }: Waiting): Promise<void> => {

@@ -5,11 +5,30 @@ import type { ByteWriter } from './byte-writer.js';
 const encoder = new TextEncoder();
 const decoder = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
 
-export const writeText = (text: string, to: ByteWriter): void => to.blob(encoder.encode(text));
+/** Names and IDs are short ASCII, for which a loop is faster than a call of the runtime. */
+const SHORT_TEXT_MAX = 64;
+
+const isShortAscii = (text: string): boolean => {
+  if (text.length > SHORT_TEXT_MAX) return false;
+  for (let i = 0; i < text.length; i++) if (text.charCodeAt(i) >= 0x80) return false;
+  return true;
+};
+
+export const writeText = (text: string, to: ByteWriter): void => {
+  if (!isShortAscii(text)) {
+    to.blob(encoder.encode(text));
+    return;
+  }
+  to.varint(text.length);
+  for (let i = 0; i < text.length; i++) to.u8(text.charCodeAt(i));
+};
 
 /** @throws RangeError if the bytes are truncated or not valid UTF-8 */
 export const readText = (from: ByteReader): string => {
   const bytes = from.blob();
+  let isAscii = bytes.length <= SHORT_TEXT_MAX;
+  for (let i = 0; isAscii && i < bytes.length; i++) isAscii = bytes[i]! < 0x80;
+  if (isAscii) return keyText(bytes);
   try {
     return decoder.decode(bytes);
   } catch (cause) {
@@ -27,6 +46,13 @@ export const keyText = (key: Uint8Array): string => {
   const codes = codesByLength[key.length]!;
   for (let i = 0; i < codes.length; i++) codes[i] = key[i]!;
   return String.fromCharCode.apply(undefined, codes);
+};
+
+/** The {@link keyFingerprint} of a key that is given as {@link keyText}. */
+export const textFingerprint = (text: string): number => {
+  let hash = 0x811c9dc5 | 0;
+  for (let i = 0; i < text.length; i++) hash = Math.imul(hash ^ text.charCodeAt(i), 0x01000193);
+  return hash & 0x3fffffff;
 };
 
 /** FNV-1a, cut to the integers that V8 stores without allocating. Different keys can have the same. */

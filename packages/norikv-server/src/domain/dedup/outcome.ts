@@ -3,6 +3,7 @@ import type { ByteReader } from '../codec/byte-reader.js';
 import type { ByteWriter } from '../codec/byte-writer.js';
 import type { TxnVerdict } from '../kv/txn.js';
 import { decodeVerdict, encodeVerdict } from '../kv/txn-codec.js';
+import type { AttemptId } from '../txn/step.js';
 
 /** The result of a write's first application. Versions are (term, index); zero where the key had none. */
 export interface Outcome {
@@ -20,10 +21,10 @@ export interface Outcome {
   /** Set if the status is `txn`. */
   readonly verdict?: TxnVerdict;
   /**
-   * The hash of the request's keys, or the name of the attempt that has decided it (core/proposals/outcome-guard.ts).
+   * The hash of the request's keys, or the attempt that has decided it (core/proposals/outcome-guard.ts).
    * It is not stored, and differs between replicas.
    */
-  origin?: number | string;
+  origin?: number | AttemptId;
 }
 
 const STATUSES = ['done', 'version_mismatch', 'already_exists', 'txn'] as const;

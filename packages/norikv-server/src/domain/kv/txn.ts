@@ -154,6 +154,7 @@ export const txnBytes = ({ checks, reads, writes }: Txn): number => {
 
 /** The distinct keys that a transaction names, as `keyText`. */
 export const keysOf = ({ checks, reads, writes }: Txn): string[] => {
+  if (checks.length + reads.length === 0 && writes.length === 1) return [keyText(writes[0]!.key)];
   const keys = new Set<string>();
   for (const { key } of checks) keys.add(keyText(key));
   for (const key of reads) keys.add(keyText(key));

@@ -98,7 +98,13 @@ const storedKindOf = (step: TxnStep): (typeof KINDS)[number] => {
 };
 
 /** Lets an attempt index a map. */
-export const nameOf = ({ home, term, counter }: AttemptId): string => `${home}.${term}.${counter}`;
+export type AttemptName = number | string;
+
+/** A number if the attempt fits into one, because each step needs its name several times, and text is slow to build. */
+export const nameOf = ({ home, term, counter }: AttemptId): AttemptName =>
+  home < 2 ** 11 && term < 2 ** 11 && counter < 2 ** 31
+    ? counter * 2 ** 22 + term * 2 ** 11 + home
+    : `${home}.${term}.${counter}`;
 
 /** Whether the command of a step has a transaction. */
 export const hasPart = ({ kind }: TxnStep): boolean => kind === 'prepare' || kind === 'decide';

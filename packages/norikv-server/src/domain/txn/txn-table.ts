@@ -10,6 +10,7 @@ import { type Change, decodeChange, encodeChange } from '../watch/change.js';
 import { keyBytes } from '../watch/key-ranges.js';
 import {
   type AttemptId,
+  type AttemptName,
   decodeAttempt,
   decodePosition,
   encodeAttempt,
@@ -64,16 +65,16 @@ export const recordBytes = ({ prepares }: CommitRecord): number => ITEM_BYTES * 
  */
 export class TxnTable {
   /** By the attempt's name, oldest first. */
-  readonly #parts = new Map<string, PreparedPart>();
+  readonly #parts = new Map<AttemptName, PreparedPart>();
   readonly #locks = new Map<string, PreparedPart>();
-  readonly #records = new Map<string, CommitRecord>();
+  readonly #records = new Map<AttemptName, CommitRecord>();
   readonly #sharers = new Map<string, Set<PreparedPart>>();
   /** No shared lock becomes exclusive before this time. */
   #nextExpiryMs = Number.POSITIVE_INFINITY;
   #partBytes = 0;
   #recordBytes = 0;
 
-  get parts(): ReadonlyMap<string, PreparedPart> {
+  get parts(): ReadonlyMap<AttemptName, PreparedPart> {
     return this.#parts;
   }
 
@@ -87,7 +88,7 @@ export class TxnTable {
     return this.#sharers;
   }
 
-  get records(): ReadonlyMap<string, CommitRecord> {
+  get records(): ReadonlyMap<AttemptName, CommitRecord> {
     return this.#records;
   }
 
@@ -257,10 +258,12 @@ const mustLeaveNothing = ({ parts, locks, sharers, records, partBytes, recordByt
 };
 
 /** A view would keep its whole buffer alive. */
-export const copyOfChange = (change: Change): Change => ({
-  ...change,
-  key: new Uint8Array(change.key),
-  value: new Uint8Array(change.value),
+export const copyOfChange = ({ kind, key, value, version, expiresAtMs }: Change): Change => ({
+  kind,
+  key: new Uint8Array(key),
+  value: new Uint8Array(value),
+  version,
+  expiresAtMs,
 });
 
 const encodePart = ({ attempt, term, index, timeMs, keys, writes }: PreparedPart, to: ByteWriter): void => {

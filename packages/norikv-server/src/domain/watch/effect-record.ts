@@ -3,6 +3,7 @@
 import { ByteReader } from '../codec/byte-reader.js';
 import { ByteWriter } from '../codec/byte-writer.js';
 import { decodeList, encodeList } from '../codec/lists.js';
+import { pooledCopy } from '../codec/pooled-bytes.js';
 import type { Outcome } from '../dedup/outcome.js';
 import type { Command } from '../kv/command.js';
 import { counterText } from '../kv/counter.js';
@@ -24,11 +25,11 @@ export interface EffectRecord {
   /** One effect for each write that needs a {@link ComputedEffect} and is not skipped, in order. */
   readonly computed: readonly ComputedEffect[];
   /** The keys that the entry has found expired, before its writes. Absent if there are none. */
-  readonly expired?: readonly ExpiredKey[];
+  readonly expired?: readonly ExpiredKey[] | undefined;
   /** The writes of the prepared parts that the entry has committed. Absent if there are none. */
-  readonly resolved?: readonly Change[];
+  readonly resolved?: readonly Change[] | undefined;
   /** The positions among the commands of the decisions that have changes, but committed nothing. Absent if none. */
-  readonly uncommitted?: readonly number[];
+  readonly uncommitted?: readonly number[] | undefined;
 }
 
 const FORMAT = 1;
@@ -87,8 +88,7 @@ export const effectRecordOf = (
     }
   }
   if (resolved !== undefined || uncommitted !== undefined) {
-    const lists = { ...(expired && { expired }), ...(resolved && { resolved }), ...(uncommitted && { uncommitted }) };
-    return { timeMs, skipped: bitmapOf(skipped), computed, ...lists };
+    return { timeMs, skipped: bitmapOf(skipped), computed, expired, resolved, uncommitted };
   }
   if (expired !== undefined) return { timeMs, skipped: bitmapOf(skipped), computed, expired };
   const needsTime = timeMs !== entryTimeMs && commands.some(hasPutWithExpiry);
@@ -110,6 +110,7 @@ const hasPutWithExpiry = (command: Command): boolean =>
 
 /** @param positions ascending */
 const bitmapOf = (positions: readonly number[]): Uint8Array => {
+  if (positions.length === 0) return NO_BYTES;
   const bitmap = new Uint8Array(((positions.at(-1) ?? -1) + 8) >>> 3);
   for (const position of positions) bitmap[position >>> 3]! |= 1 << (position & 7);
   return bitmap;
@@ -154,7 +155,7 @@ export const encodeEffectRecord = (record: EffectRecord): Uint8Array => {
     encodeParts(resolved, scratch);
     encodeList(uncommitted, scratch, (position) => scratch.varint(position));
   }
-  return scratch.view().slice();
+  return pooledCopy(scratch.view());
 };
 
 /**

@@ -331,11 +331,9 @@ export class NodeTransport implements PeerTransport, PeerCalls, PeerLinks {
     this.#stopFollowingCertificates?.();
     this.#connected.clear();
     for (const peer of this.#peers.values()) {
+      for (const lane of LANES) peer.outboxes[lane].flush();
       this.#failCalls(peer, 'The node is shutting down.', () => true);
-      for (const lane of LANES) {
-        peer.outboxes[lane].flush();
-        peer.outboxes[lane].close();
-      }
+      for (const lane of LANES) peer.outboxes[lane].close();
     }
     await this.#tcp.close();
   }

@@ -1,5 +1,5 @@
 // Protobuf without reflection, for the peer calls that every transaction makes. It reads and writes the same bytes and
-// objects as protobuf-es, several times as fast. It drops unknown fields, and supports only the field types of those
+// objects as protobuf-es, in under half the time. It drops unknown fields, and supports only the field types of those
 // calls, with integers below 2^53.
 import {
   type DescField,

@@ -33,6 +33,8 @@ const ROUNDS_MAX = 5;
 const LEADERLESS_SHARE = 0.5;
 /** Less than a view waits for a silent member. */
 const UNDELAYED_MS = 400;
+/** The reads of busy keys in one round of their oracle. */
+const BUSY_READS = 4;
 
 /** The exception of a callback that gives up. */
 const GIVEN_UP = new Error('The callback gives up');
@@ -323,6 +325,7 @@ export class Views {
     }
     if (rng.chance(ALONE_SHARE)) await this.#checkAlone(caller, rng);
     if (sim.groups > 1 && rng.chance(LEADERLESS_SHARE)) await this.#commitBesideLeaderlessGroups(caller, rng);
+    if (sim.groups > 2 && rng.chance(LEADERLESS_SHARE)) await this.#readBesideLeaderlessGroups(caller, rng);
     if (!rng.chance(LIFETIME_SHARE)) return;
     await caller.client!.snapshot().catch((error) => this.#codeOf(error));
     await sim.pause(1000);
@@ -357,6 +360,42 @@ export class Views {
     });
   }
 
+  /** @throws Error unless reads of keys that keep changing succeed, while the other groups have no leader */
+  async #readBesideLeaderlessGroups(caller: Caller, rng: Rng): Promise<void> {
+    const sim = this.#sim;
+    const histories = this.#histories;
+    const healthy = rng.shuffle(dataGroups(sim)).slice(0, Math.min(4, sim.groups - 1));
+    const readOnce = async (): Promise<boolean> => {
+      const history = histories.fresh((prefix) => healthy.map((group) => historyKeyIn(sim, group, prefix)));
+      // A transaction may have its home in the group that is not read.
+      const keys = rng.shuffle(history.keys).slice(0, Math.max(2, history.keys.length - 1));
+      let isReading = true;
+      const write = async (key: string): Promise<void> => {
+        for (let left = 12; isReading && left > 0; left--) {
+          const written = new Set([key, rng.chance(0.3) ? rng.pick(history.keys) : key]);
+          const writes = Array.from(written, (each) => histories.put(each));
+          await histories.send(caller, history, { kind: 'txn', key, txn: { writes } });
+        }
+      };
+      const writers = keys.map(write);
+      await sim.pause(rng.int(10));
+      const reader = new ViewReader(caller.client, history, histories.now);
+      const callAt = histories.now();
+      await reader.get(...keys).catch((error) => this.#codeOf(error));
+      this.addSnapshot(caller, history, reader, callAt);
+      isReading = false;
+      await Promise.all(writers);
+      return reader.sees.length > 0;
+    };
+    await withOnlyGroups(sim, healthy, async () => {
+      // Leaders may still be moving, which can fail one call.
+      let failures = 0;
+      for (let left = BUSY_READS; left > 0; left--) if (!(await readOnce())) failures++;
+      if (failures > 1) throw new Error(`Reads of busy keys fail while only the groups ${healthy} have leaders`);
+      sim.count('busy keys read beside a leaderless group');
+    });
+  }
+
   /** For a cluster without callers. @throws Error unless every pin ends, also those whose close was lost */
   checkReleased(): Promise<void> {
     return this.#sim.eventually(2 * IDLE_MS, () => this.#sim.nodes.map(pinProblem).find(Boolean));
@@ -381,7 +420,7 @@ export const views: Feature = {
       ...['callback read after its writes', 'callback committed beside a leaderless group', 'callback committed'],
       ...['callback unknown', 'snapshot lost', 'snapshot outlived a leader', 'snapshot outlived its idle time'],
       ...['snapshot outlived a replica', 'peer call Enter', 'peer call GiveWay', 'peer call AnnounceQueues'],
-      ...['prefix snapshot read', 'prefix snapshot without other groups'],
+      ...['prefix snapshot read', 'prefix snapshot without other groups', 'busy keys read beside a leaderless group'],
     ],
   },
 };

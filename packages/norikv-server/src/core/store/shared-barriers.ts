@@ -2,6 +2,10 @@ import type { Clock } from 'nori-io';
 import type { GroupId } from '../../domain/cluster/groups.js';
 import { asNodeError, type NodeError } from '../../domain/node-error.js';
 import type { ReplicatedLog } from '../../ports/replicated-log.js';
+import { within } from '../time/waiting.js';
+
+/** The next batch waits for the running one for at most so long, because a long link can carry many. */
+const OVERLAP_AFTER_MS = 3;
 
 /** The read barriers of several groups, which begin together. */
 export interface BarrierBatch {
@@ -24,7 +28,8 @@ export interface SharedBarriersDependencies {
 }
 
 /**
- * Lets the scans of one event loop iteration share their read barriers, of which each needs one per group.
+ * Lets scans share their read barriers, of which each needs one per group. A batch has the scans of one event loop
+ * iteration, and those that arrive while the previous batch is in flight.
  *
  * Invariant: a batch begins after its last caller has joined. A barrier that has begun may miss a write that was
  * acknowledged since.
@@ -33,6 +38,7 @@ export class SharedBarriers {
   readonly #deps: SharedBarriersDependencies;
   readonly #barrier: (group: GroupId) => Promise<void>;
   #next: OpenBatch | undefined;
+  #running: Promise<void> | undefined;
   #lastMs = 0;
 
   constructor(deps: SharedBarriersDependencies, barrier: (group: GroupId) => Promise<void>) {
@@ -57,8 +63,10 @@ export class SharedBarriers {
     const { promise: settled, resolve } = Promise.withResolvers<void>();
     const batch: OpenBatch = { settled, groups: new Set(), terms: new Map(), failure: undefined };
     const begin = (): void => this.#begin(batch, resolve);
-    if (waitsForOthers) this.#deps.clock.nextTurn(begin);
-    else void Promise.resolve().then(begin);
+    const { clock } = this.#deps;
+    if (!waitsForOthers) void Promise.resolve().then(begin);
+    else if (this.#running === undefined) clock.nextTurn(begin);
+    else void within(clock, OVERLAP_AFTER_MS, this.#running).then(begin);
     this.#next = batch;
     return batch;
   }
@@ -66,11 +74,13 @@ export class SharedBarriers {
   #begin(batch: OpenBatch, onSettled: () => void): void {
     const { clock, log } = this.#deps;
     this.#next = undefined;
+    this.#running = batch.settled;
     const startMs = clock.monotonic();
     let left = batch.groups.size;
     const settle = (): void => {
       if (--left > 0) return;
       if (batch.failure === undefined) this.#lastMs = clock.monotonic() - startMs;
+      if (this.#running === batch.settled) this.#running = undefined;
       onSettled();
     };
     const fail = (error: unknown): void => {

@@ -63,6 +63,10 @@ const CAUSES: Readonly<Record<ConflictCause | 'outdated', string>> = {
   outdated: 'Something that the transaction has read earlier may have changed since.',
 };
 
+/** @param baselinesMs how long the baselines took, which is about a round trip */
+const unchangedMsMax = (baselinesMs: number): number =>
+  Math.min(Math.max(UNCHANGED_MS_MIN, UNCHANGED_ROUND_TRIPS_MAX * baselinesMs), FAILOVER_MS);
+
 const rangeOfKey = (key: Uint8Array): KeyRange => ({ start: key, end: successor(key) });
 
 /** A touch, which only renews a TTL, changes the expiry but keeps the version, so the commit's check would not notice. */
@@ -178,7 +182,8 @@ export class TxnViews implements TransactionViews {
     if (admitting instanceof Promise) request.onQueued?.();
     const place = admitting instanceof Promise ? await admitting : admitting;
     const groups = this.#firstGroupsOf(open);
-    const reopenUntilMs = this.#deps.clock.monotonic() + REOPEN_FOR_MS;
+    const { clock } = this.#deps;
+    const startMs = clock.monotonic();
     for (let reopens = 0; ; reopens++) {
       if (place.permit > 0) await this.#inFlight.after(txn.reads, IN_FLIGHT_WAIT_MS, async () => {});
       const round = this.#leaders.baselinesFor(groups);
@@ -191,9 +196,15 @@ export class TxnViews implements TransactionViews {
           'a view has one baseline per member',
           new Set(baselines.map(({ member }) => member)).size > remote.length,
         );
-      let result = await this.#get({ baselines, instant: baselines[0]!.serial }, request);
-      const isLast = reopens === REOPENS_MAX || this.#deps.clock.monotonic() >= reopenUntilMs;
-      if (result === 'written' && isLast && !request.cancelled) result = await this.#getAtLaterInstant(request);
+      const isBusy = txn.reads.length > 0 && this.#busy.skips(txn);
+      const get = isBusy ? undefined : this.#get({ baselines, instant: baselines[0]!.serial }, request);
+      const mayWait = get !== undefined && round !== undefined && txn.reads.length > 1;
+      let result = await (mayWait ? within(clock, unchangedMsMax(clock.monotonic() - startMs), get) : get);
+      const isLast = reopens === REOPENS_MAX || clock.monotonic() - startMs >= REOPEN_FOR_MS;
+      if (result === undefined || (result === 'written' && isLast && !request.cancelled)) {
+        if (!isBusy && clock.monotonic() - startMs >= REOPEN_FOR_MS) this.#busy.add(txn);
+        result = await this.#getAtLaterInstant(request);
+      }
       if (typeof result !== 'string') {
         const openPartial = (): Uint8Array =>
           this.#partial.open(baselines, txn.reads.map(rangeOfKey), cachedBaselines, txn.consistency);
@@ -260,12 +271,12 @@ export class TxnViews implements TransactionViews {
       const round = this.#leaders.baselinesFor(needed);
       const others = round === undefined ? [] : await round;
       const baselines = [this.#baselines.issue('request'), ...others];
-      const limitMs = Math.max(UNCHANGED_MS_MIN, UNCHANGED_ROUND_TRIPS_MAX * (clock.monotonic() - startMs));
+      const limitMs = unchangedMsMax(clock.monotonic() - startMs);
       const mayWait = !waitsForLocks && (isRemote || needed.some((group) => store.tableOf(group)?.hasLocks));
       let verdict: TxnVerdict | ConflictCause | undefined;
       try {
         const evaluation = this.#evaluate({ baselines }, split, txn.consistency, request);
-        verdict = await (mayWait ? within(clock, Math.min(limitMs, FAILOVER_MS), evaluation) : evaluation);
+        verdict = await (mayWait ? within(clock, limitMs, evaluation) : evaluation);
       } catch (error) {
         // Another leader has found its values too large, but a failed check would outrank that.
         if (txn.checks.length > 0 && asNodeError(error).code === 'INVALID_ARGUMENT') return undefined;

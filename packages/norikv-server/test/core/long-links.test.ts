@@ -37,7 +37,7 @@ const READERS = {
       ]);
     };
     const client = new ReplicaClient({ clock, peers: { nodeId: 'n1' }, routes: { poll } });
-    return () => client.read('n2', { waitMs: 0, bytesMax: MIB / 2, ranges: NO_RANGES, groups: [] }, true);
+    return () => client.read('n2', { waitMs: 0, bytesMax: MIB / 2, ranges: NO_RANGES, groups: [] }, Infinity);
   },
 };
 

@@ -184,11 +184,11 @@ describe('at the current feature level', () => {
     await expect(watch({ keys, cursor, partial: true })).rejects.toMatchObject({ code: 'COMPACTED' });
   });
 
-  test('a watch that waits for one group holds only the shares of the others (rule 32)', async () => {
+  test('a watch that waits for one group holds only the shares of two responses from the others (rule 32)', async () => {
     const keys = freshKeys();
     const first = await watch({ keys });
     first.feed.close();
-    for (let i = 0; i < 24; i++) await putAll(keys, `${i % 10}`.repeat(30_000));
+    for (let i = 0; i < 32; i++) await putAll(keys, `${i % 10}`.repeat(30_000));
     await settle();
     let [heldBytes, mostBytes] = [0, 0];
     around(ResponseBudget.prototype, 'hold', (hold, _, bytes) => {
@@ -200,10 +200,10 @@ describe('at the current feature level', () => {
     const watcher = new Watcher(cluster, 'n1', { keys, cursor: first.last.cursor });
     onTestFinished(() => watcher.feed.close());
     await cluster.clock.advanceAsync(900);
-    expect([watcher.changes, mostBytes > 0 && mostBytes < 256 * 1024]).toEqual([[], true]);
+    expect([watcher.changes, mostBytes > 0 && mostBytes < 800 * 1024]).toEqual([[], true]);
     restore();
     await cluster.until(() => watcher.isSynced, 10);
-    expect(watcher.changes).toHaveLength(72);
+    expect(watcher.changes).toHaveLength(96);
     expect(statesOf(watcher, keys).filter((state) => new Set(state).size > 1)).toEqual([]);
   }, 30_000);
 });

@@ -4,13 +4,6 @@ import type { Change } from '../../domain/watch/change.js';
 import type { PartMerge } from './part-merge.js';
 import { offsetAfter } from './recent-entries.js';
 
-export interface CollectorOptions {
-  /** Decides which entries wait, and where a part is delivered. Without it, all parts are selected. */
-  readonly merge?: PartMerge | undefined;
-  /** A group gets no further entry once it has this many bytes. */
-  readonly groupBytesMax?: number | undefined;
-}
-
 const hasPart = ({ part }: Change): boolean => part !== undefined;
 
 /** Selects the changes of one response from the entries of any number of groups. It never splits an entry. */
@@ -18,26 +11,36 @@ export class ChangeCollector {
   readonly #filter: ChangeFilter;
   readonly #bytesMax: number;
   readonly #merge: PartMerge | undefined;
-  readonly groupBytesMax: number;
-  /** By the list of a group's selected entries. Undefined if groups have no limit. */
-  readonly #groupBytes: Map<readonly ChangedEntry[], number> | undefined;
+  /** The value of `bytes` from which the current group gets no further entry. */
+  #groupEnd = Number.POSITIVE_INFINITY;
   /** The size of the selected changes. */
   bytes = 0;
   /** An entry did not fit. */
   isFull = false;
 
-  /** @param bytesMax the first entry is selected whatever its size */
-  constructor(filter: ChangeFilter, bytesMax: number, { merge, groupBytesMax }: CollectorOptions = {}) {
+  /**
+   * @param bytesMax the first entry is selected whatever its size
+   * @param merge decides which entries wait, and where a part is delivered. Without it, all parts are selected
+   */
+  constructor(filter: ChangeFilter, bytesMax: number, merge?: PartMerge) {
     this.#filter = filter;
     this.#bytesMax = bytesMax;
     this.#merge = merge;
-    this.groupBytesMax = groupBytesMax ?? Number.POSITIVE_INFINITY;
-    this.#groupBytes = groupBytesMax === undefined ? undefined : new Map();
   }
 
-  /** Whether the group with these selected entries may get more. */
-  hasRoom(selected: readonly ChangedEntry[]): boolean {
-    return !this.isFull && (this.#groupBytes?.get(selected) ?? 0) < this.groupBytesMax;
+  /** Whether the current group may get more. */
+  get hasRoom(): boolean {
+    return !this.isFull && this.bytes < this.#groupEnd;
+  }
+
+  /** Infinite unless the group is limited. */
+  get groupRoom(): number {
+    return this.#groupEnd - this.bytes;
+  }
+
+  /** Limits the next group to a fraction of the room that is left, but to at least one entry. */
+  limitGroup(fraction: number): void {
+    this.#groupEnd = this.bytes + Math.max(1, Math.ceil(fraction * (this.#bytesMax - this.bytes)));
   }
 
   /**
@@ -74,8 +77,7 @@ export class ChangeCollector {
       this.bytes += bytes;
       const isUnchanged = changes.length === entry.changes.length && previous === entry.previous;
       selected.push(isUnchanged ? entry : { ...entry, changes, previous });
-      this.#groupBytes?.set(selected, (this.#groupBytes.get(selected) ?? 0) + bytes);
-      if (!this.hasRoom(selected)) return positionOf(entry);
+      if (!this.hasRoom) return positionOf(entry);
     }
     return end;
   }

@@ -7,9 +7,11 @@ import type { ChangedEntry, GroupChanges, GroupRead } from '../../domain/peer-ca
 import type { Change } from '../../domain/watch/change.js';
 import { type KeyRanges, NO_RANGES } from '../../domain/watch/key-ranges.js';
 import { ChangeCollector } from './change-collector.js';
+import { DecisionSurvey } from './decision-survey.js';
 import { isFresh, type Lag, type LeaderProgress, progressOf } from './leader-progress.js';
 import type { LiveTail, Subscriber } from './live-tail.js';
 import { PartMerge } from './part-merge.js';
+import { ReadAhead } from './read-ahead.js';
 import type { QueuedReader, ReplicaClient } from './replica-client.js';
 import type { ResponseBudget } from './response-budget.js';
 
@@ -18,14 +20,19 @@ const RETRY_DELAY_MS = 100;
 const RECONFIRM_MS = 250;
 /** A follower that fails so often counts as lacking the history. */
 const FOLLOWER_ATTEMPTS_MAX = 5;
-/** A merge enlarges only a read of at least this share of its groups. */
-const LARGE_READ_SHARE = 1 / 4;
+/** What the next reads of all groups of a merge may add up to, while the node has memory to spare. */
+const AHEAD_BYTES_MAX = 8 * 1024 * 1024;
 
 export interface StreamContext {
   readonly tail: LiveTail;
   readonly client: ReplicaClient;
   readonly budget: ResponseBudget;
   readonly clock: Clock;
+}
+
+export interface StreamPlan extends Omit<Subscriber, 'wake'>, Pick<QueuedReader, 'holder'> {
+  /** Those of `groups` that can have a watched key. */
+  readonly keyGroups: readonly GroupId[];
 }
 
 /** The state of a group that the stream reads from a replica, instead of from the live tail. */
@@ -36,9 +43,16 @@ class CatchUp {
   progress: LeaderProgress | undefined;
   /** The node that is being asked. */
   asked: string | undefined;
-  /** A response that has not been taken completely, and its size. */
-  fetched: GroupChanges | undefined;
-  fetchedBytes = 0;
+  readonly fetched = new ReadAhead();
+  /**
+   * For a group without a watched key. Its first read only finds the end of a long backlog (`probing`). The group is
+   * then `held` until a survey has found the entries that matter.
+   */
+  stage: 'probing' | 'held' | 'reading' = 'probing';
+  /** The applied index that its latest response has reported. */
+  endIndex = 0;
+  /** The survey that knows the entries which matter, up to an index. */
+  surveyed: { readonly survey: DecisionSurvey; readonly throughIndex: number } | undefined;
   /** The nodes whose history does not reach back to the position. */
   lacking: readonly string[] = [];
   failures = 0;
@@ -63,11 +77,12 @@ export const compacted = (why: string): NodeError =>
  * A transaction is acknowledged before its participants have written their keys. If a failure delays such a part beyond
  * the barrier, the stream continues, but counts as stale. It repeats step 1 until the leader reports no such part.
  *
- * With `parts`, the stream follows all groups, and a {@link PartMerge} lets an entry of one wait for another.
+ * With `parts`, the stream follows all groups, and a {@link PartMerge} lets an entry of one wait for another. In
+ * the groups without a watched key, it skips a long backlog except for what a {@link DecisionSurvey} has found.
  *
  * Invariants:
  * - A position advances only over changes that {@link ChangeStream.take} has returned, or that do not match.
- * - The stream holds at most one response per group, and requests the next only when that is taken.
+ * - The stream holds at most one response per group, or two with `parts` ({@link ReadAhead}).
  */
 export class ChangeStream implements Subscriber, QueuedReader {
   readonly ranges: KeyRanges;
@@ -80,6 +95,11 @@ export class ChangeStream implements Subscriber, QueuedReader {
   error: NodeError | undefined;
   readonly #context: StreamContext;
   readonly #owner: { onWake(): void };
+  /** Undefined if any of its groups can have a watched key. */
+  readonly #keyGroups: readonly GroupId[] | undefined;
+  /** It ends with the catch-up. */
+  #survey: DecisionSurvey | undefined;
+  #isSurveying = false;
   /** By offset in `groups`. Undefined instead of empty, which saves an idle watch the memory. */
   #catchUps: Map<number, CatchUp> | undefined;
   /** The offsets of the groups whose latest confirmation has reported unresolved parts. Undefined instead of empty. */
@@ -95,7 +115,7 @@ export class ChangeStream implements Subscriber, QueuedReader {
   constructor(
     context: StreamContext,
     owner: { onWake(): void },
-    { ranges, parts, groups, holder }: Omit<Subscriber, 'wake'> & Pick<QueuedReader, 'holder'>,
+    { ranges, parts, groups, keyGroups, holder }: StreamPlan,
     positions: readonly (TimedPosition | undefined)[] | undefined,
     starts?: readonly number[],
   ) {
@@ -104,6 +124,7 @@ export class ChangeStream implements Subscriber, QueuedReader {
     this.ranges = ranges;
     this.parts = parts;
     this.groups = groups;
+    this.#keyGroups = parts && keyGroups.length < groups.length ? keyGroups : undefined;
     this.holder = holder;
     this.positions = groups.map((_, at) => positions?.[at]);
     if (starts !== undefined) this.#merge = new PartMerge(this.positions as TimedPosition[], starts);
@@ -169,8 +190,38 @@ export class ChangeStream implements Subscriber, QueuedReader {
     const { tail, client } = this.#context;
     tail.subscribe(this);
     if (this.#catchUps === undefined) return;
+    if (this.#keyGroups !== undefined && !this.#isSurveying) this.#surveyHeld(this.#keyGroups);
     const nodes = new Set([...this.#catchUps].map(([at, catchUp]) => this.#nodeToAsk(at, catchUp)));
     for (const nodeId of nodes) if (nodeId !== undefined) client.enqueue(nodeId, this);
+  }
+
+  /** Starts a survey for the held groups, unless their logs are shorter than those that the survey would read. */
+  #surveyHeld(keyGroups: readonly GroupId[]): void {
+    const held = [...this.#catchUps!].filter(([, { stage }]) => stage === 'held');
+    if (held.length === 0) return;
+    const backlogAt = (at: number): number =>
+      Math.max(0, (this.#catchUps!.get(at)?.endIndex ?? 0) - (this.positions[at]?.index ?? 0));
+    const heldEntries = held.reduce((sum, [at]) => sum + backlogAt(at), 0);
+    const keyEntries = keyGroups.reduce((sum, group) => sum + backlogAt(groupIndexOf(group)), 0);
+    const ends = held.map(([, catchUp]) => [catchUp, catchUp.endIndex] as const);
+    const release = (survey?: DecisionSurvey): void => {
+      for (const [catchUp, throughIndex] of ends) {
+        catchUp.stage = 'reading';
+        catchUp.surveyed = survey && { survey, throughIndex };
+      }
+    };
+    if (heldEntries <= keyEntries || this.positions.includes(undefined)) {
+      release();
+      return;
+    }
+    const positions = new Map(keyGroups.map((group) => [group, this.positions[groupIndexOf(group)]!]));
+    const survey = (this.#survey ??= new DecisionSurvey(this.#context, this.ranges, this.holder, positions));
+    this.#isSurveying = true;
+    void survey.run().then((isComplete) => {
+      this.#isSurveying = false;
+      release(isComplete ? survey : undefined);
+      this.wake();
+    });
   }
 
   /** Returns the changes that are at hand, and moves the positions past them. If there are none, it may park. */
@@ -180,7 +231,7 @@ export class ChangeStream implements Subscriber, QueuedReader {
     this.#unpark();
     const { merge } = this;
     merge?.forgetWaits();
-    const collector = new ChangeCollector(this, budget.bytesMax(this.holder), { merge });
+    const collector = new ChangeCollector(this, budget.bytesMax(this.holder), merge);
     const selected: ChangedEntry[] = [];
     const count = this.groups.length;
     for (let i = 0; i < count && !collector.isFull; i++)
@@ -200,11 +251,11 @@ export class ChangeStream implements Subscriber, QueuedReader {
     const { tail } = this.#context;
     const group = this.groups[at]!;
     const catchUp = this.#catchUps?.get(at);
-    if (catchUp?.fetched !== undefined) {
-      const { entries, position } = catchUp.fetched;
+    while (catchUp?.fetched.first !== undefined) {
+      const { entries, position } = catchUp.fetched.first;
       this.positions[at] = collector.collect(entries, this.positions[at]!, position, selected);
       if (collector.isFull || this.positions[at].index < position.index) return;
-      this.#dropFetched(catchUp);
+      this.#context.budget.release(this.holder, catchUp.fetched.shift());
     }
     if (catchUp !== undefined && catchUp.target === undefined) return;
     const position = this.positions[at]!;
@@ -273,24 +324,29 @@ export class ChangeStream implements Subscriber, QueuedReader {
     const previous = this.#catchUps.get(at);
     if (previous !== undefined) this.#dropFetched(previous);
     if (catchUp !== undefined) this.#catchUps.set(at, catchUp);
-    else if (this.#catchUps.delete(at) && this.#catchUps.size === 0) this.#catchUps = undefined;
+    else if (this.#catchUps.delete(at) && this.#catchUps.size === 0) this.#catchUps = this.#survey = undefined;
   }
 
-  #dropFetched(catchUp: CatchUp): void {
-    this.#context.budget.release(this.holder, catchUp.fetchedBytes);
-    catchUp.fetched = undefined;
-    catchUp.fetchedBytes = 0;
+  #dropFetched({ fetched }: CatchUp): void {
+    while (fetched.first !== undefined) this.#context.budget.release(this.holder, fetched.shift());
+  }
+
+  /** Where the group's next read starts. */
+  #readPosition(at: number, { fetched }: CatchUp): TimedPosition | undefined {
+    return fetched.last?.position ?? this.positions[at];
   }
 
   /** Undefined: the group needs no read now, or has no known leader. */
-  #nodeToAsk(at: number, { fetched, asked, lacking, progress }: CatchUp): string | undefined {
+  #nodeToAsk(at: number, catchUp: CatchUp): string | undefined {
+    const { fetched, stage, asked, lacking, progress } = catchUp;
     const { tail, client } = this.#context;
     const group = this.groups[at]!;
     const leader = tail.leaders.leaderOf(group);
-    if (fetched !== undefined || leader === undefined) return undefined;
+    const hasRoom = fetched.first === undefined || (this.parts && fetched.wantsSecond);
+    if (!hasRoom || stage === 'held' || leader === undefined) return undefined;
     const local = client.nodeId;
     if (progress !== undefined && (asked ?? local) === local && !lacking.includes(local)) {
-      const isAhead = this.positions[at]!.index < Math.min(progress.index, client.appliedIndex(group));
+      const isAhead = this.#readPosition(at, catchUp)!.index < Math.min(progress.index, client.appliedIndex(group));
       if (isAhead) return asked === undefined ? local : undefined;
     }
     const other = lacking.includes(leader)
@@ -306,20 +362,20 @@ export class ChangeStream implements Subscriber, QueuedReader {
     const due = [...(this.#catchUps ?? [])].filter(([at, catchUp]) => this.#nodeToAsk(at, catchUp) === nodeId);
     const readsChanges = due.some(([at]) => this.positions[at] !== undefined);
     if (due.length === 0 || (readsChanges && !budget.mayRead(this))) return;
-    const groups = due.map(([at, catchUp]): GroupRead => {
-      catchUp.asked = nodeId;
-      return { group: this.groups[at]!, after: this.positions[at], confirm: catchUp.target === undefined };
-    });
+    const limitBytes = budget.bytesMax(this.holder);
+    const groups = this.#groupReads(due, limitBytes);
+    const hasRest = due.splice(groups.length).length > 0;
+    for (const [, catchUp] of due) catchUp.asked = nodeId;
+    if (hasRest) client.enqueue(nodeId, this);
     const ranges = readsChanges ? this.ranges : NO_RANGES;
     const sentMs = clock.monotonic();
     const confirmedMs = groups.map(({ group, confirm }) =>
       confirm ? sentMs : tail.leaders.confirmedMs(group, nodeId),
     );
-    // The responses of all groups may wait in a merge, so each gets only its share.
-    const share = this.parts ? due.length / this.groups.length : 1;
-    const bytesMax = Math.ceil(share * budget.bytesMax(this.holder));
-    const request = { waitMs: 0, bytesMax, ranges, parts: this.parts, groups };
-    const read = client.read(nodeId, request, readsChanges && budget.isAmple && share >= LARGE_READ_SHARE);
+    const sharedBytes = (this.parts && groups.reduce((sum, { share }) => sum + share!, 0)) || limitBytes;
+    const request = { waitMs: 0, bytesMax: Math.min(limitBytes, sharedBytes), ranges, parts: this.parts, groups };
+    const fairBytes = Math.floor((AHEAD_BYTES_MAX * due.length) / this.groups.length);
+    const read = client.read(nodeId, request, readsChanges && budget.isAmple ? Math.max(sharedBytes, fairBytes) : 0);
     const results = await read.catch(() => []);
     const byGroup = new Map(results.map((result) => [result.group, result]));
     const failed: CatchUp[] = [];
@@ -331,7 +387,7 @@ export class ChangeStream implements Subscriber, QueuedReader {
       if (result?.status === 'ok' && nodeId === tail.leaders.leaderOf(group)) {
         catchUp.progress = progressOf(result, sentMs, confirmedMs[i]!);
       }
-      if (after !== this.positions[at] || this.#accept(at, catchUp, nodeId, result)) {
+      if (after !== this.#readPosition(at, catchUp) || this.#accept(at, catchUp, nodeId, result)) {
         catchUp.asked = undefined;
       } else failed.push(catchUp);
     }
@@ -342,6 +398,39 @@ export class ChangeStream implements Subscriber, QueuedReader {
       this.wake();
     };
     clock.setTimer(RETRY_DELAY_MS, retry, { unref: true });
+  }
+
+  /** For the first of the due groups. A merge that needs more than one response reads the rest at the same time. */
+  #groupReads(due: readonly (readonly [number, CatchUp])[], limitBytes: number): GroupRead[] {
+    const readOf = (at: number, catchUp: CatchUp): GroupRead => ({
+      group: this.groups[at]!,
+      after: this.#readPosition(at, catchUp),
+      confirm: catchUp.target === undefined,
+    });
+    if (!this.parts) return due.map(([at, catchUp]) => readOf(at, catchUp));
+    const wantedBytes = this.#catchUps!.values().reduce((sum, { fetched }) => sum + fetched.nextBytes, 1);
+    const scale = Math.min(1, (this.#context.budget.isAmple ? AHEAD_BYTES_MAX : limitBytes) / wantedBytes);
+    const reads: GroupRead[] = [];
+    let bytes = 0;
+    for (const [at, catchUp] of due) {
+      const { fetched, surveyed } = catchUp;
+      const read = readOf(at, catchUp);
+      // The responses of all groups may wait in the merge, so they begin with equal shares of one batch.
+      const equalBytes = limitBytes / (this.#keyGroups?.includes(read.group) ? this.#keyGroups : this.groups).length;
+      const share = this.#isProbing(at, catchUp) ? 0 : Math.floor(Math.max(1, equalBytes, scale * fetched.nextBytes));
+      if (bytes > 0 && bytes + share > limitBytes) break;
+      bytes += share;
+      reads.push({
+        ...read,
+        share,
+        skip: surveyed?.survey.skipOf(read.group, read.after!.index, surveyed.throughIndex),
+      });
+    }
+    return reads;
+  }
+
+  #isProbing(at: number, { stage }: CatchUp): boolean {
+    return stage === 'probing' && this.#keyGroups?.includes(this.groups[at]!) === false;
   }
 
   #noteConfirmation(at: number, { hasUnresolvedParts }: GroupChanges): void {
@@ -375,16 +464,17 @@ export class ChangeStream implements Subscriber, QueuedReader {
       return true;
     }
     if (result !== undefined && result.status !== 'unavailable') {
-      const { status, position, appliedIndex, entries } = result;
+      const { status, position, appliedIndex } = result;
       if (catchUp.target === undefined) this.#noteConfirmation(at, result);
       catchUp.target ??= appliedIndex;
       this.positions[at] ??= position;
-      const { index } = this.positions[at];
+      const { index } = this.#readPosition(at, catchUp)!;
+      catchUp.endIndex = appliedIndex;
+      if (status === 'ok' && position.index < appliedIndex && this.#isProbing(at, catchUp)) catchUp.stage = 'held';
       if (position.index > index || (status === 'ok' && isLeader && position.index >= appliedIndex)) {
-        catchUp.fetched = result;
-        catchUp.fetchedBytes = entries.reduce((sum, { bytes }) => sum + bytes, 0);
-        budget.hold(this.holder, catchUp.fetchedBytes);
-        budget.countRead(this.holder, catchUp.fetchedBytes);
+        const bytes = catchUp.fetched.push(result);
+        budget.hold(this.holder, bytes);
+        budget.countRead(this.holder, bytes);
         catchUp.lacking = [];
         catchUp.failures = 0;
         if (status === 'ok' && isLeader && position.index >= appliedIndex)

@@ -263,7 +263,7 @@ export class LiveTail {
     const sentMs = this.#clock.monotonic();
     const confirmedMs = new Map(groups.map(({ group }) => [group, this.leaders.confirmedMs(group, nodeId)]));
     const results = await this.#client
-      .read(nodeId, { waitMs, bytesMax: POLL_BYTES_MAX, ...filter, groups }, true)
+      .read(nodeId, { waitMs, bytesMax: POLL_BYTES_MAX, ...filter, groups }, Infinity)
       .catch(() => undefined);
     if (results === undefined) this.#unfinished.add(nodeId);
     else this.#accept(poll, results);

@@ -78,11 +78,11 @@ export class ReplicaClient {
     else await this.#call(nodeId, request, TIMEOUT_MS);
   }
 
-  /** @param mayGrow whether the caller has room for more than `read.bytesMax` */
+  /** @param roomBytes up to which a read over a long link may exceed `read.bytesMax` */
   async read(
     nodeId: string,
     read: Omit<ReadRequest, 'step' | 'caller'>,
-    mayGrow = false,
+    roomBytes = 0,
   ): Promise<readonly GroupChanges[]> {
     // The callee serves the groups in order until the response is full, so each must get its turn at the front.
     this.#rotation = (Math.imul(this.#rotation, 1_664_525) + 1_013_904_223) >>> 0;
@@ -90,18 +90,19 @@ export class ReplicaClient {
     const groups = [...read.groups.slice(first), ...read.groups.slice(0, first)];
     const request: ReadRequest = { ...read, step: 'read', caller: this.nodeId, groups };
     if (nodeId === this.nodeId) return this.#deps.server.read(request);
-    if (mayGrow) return decodeGroupChanges(await this.#readWindow(nodeId, request));
+    if (roomBytes > 0) return decodeGroupChanges(await this.#readWindow(nodeId, request, roomBytes));
     return decodeGroupChanges(await this.#call(nodeId, request, READ_TIMEOUT_MS));
   }
 
   /** A read starts where the previous one has ended, so only larger reads can fill a long link. */
-  async #readWindow(nodeId: string, request: ReadRequest): Promise<Uint8Array> {
+  async #readWindow(nodeId: string, request: ReadRequest, roomBytes: number): Promise<Uint8Array> {
     const { clock } = this.#deps;
     const link = this.#links.get(nodeId) ?? { polls: newWindow(), reads: newWindow(), largeReads: 0 };
     this.#links.set(nodeId, link);
     const window = request.waitMs > 0 ? link.polls : link.reads;
-    const isLarge = window.bytes > Math.max(request.bytesMax, WINDOW_BYTES.min) && link.largeReads < LARGE_READS_MAX;
-    const bytesMax = isLarge ? window.bytes : request.bytesMax;
+    const largeBytes = Math.min(window.bytes, roomBytes);
+    const isLarge = largeBytes > Math.max(request.bytesMax, WINDOW_BYTES.min) && link.largeReads < LARGE_READS_MAX;
+    const bytesMax = isLarge ? largeBytes : request.bytesMax;
     const startMs = clock.monotonic();
     let isFull = false;
     if (isLarge) link.largeReads++;

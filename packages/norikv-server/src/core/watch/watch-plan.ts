@@ -25,6 +25,8 @@ export interface WatchPlan {
   readonly whole: boolean;
   /** Ascending. With `parts`, all groups, because any may be the home of a transaction. */
   readonly groups: readonly GroupId[];
+  /** The groups that can have a watched key. Ascending. */
+  readonly keyGroups: readonly GroupId[];
   /** Whether the watch must deliver an initial state, or the rest of one. */
   readonly initial: boolean;
   readonly progressIntervalMs: number;
@@ -85,6 +87,7 @@ export class WatchPlanner {
       parts,
       whole: parts || groups.length === 1,
       groups: parts ? this.#allGroups : groups,
+      keyGroups: groups,
       initial: cursor === undefined ? query.initial : cursor.load !== undefined,
       progressIntervalMs: query.progressIntervalMs || LIMITS.watchProgressMsDefault,
       holder: query.holder,
@@ -145,7 +148,7 @@ export class WatchPlanner {
     // Without the merge, a watch would repeat the parts that it has delivered before their resolves.
     if (starts !== undefined && !plan.parts)
       throw compacted('The cursor is from a watch of whole transactions, so `partial` cannot use it.');
-    const groups = plan.parts && starts === undefined ? this.#groupsOf(plan.ranges) : plan.groups;
+    const groups = plan.parts && starts === undefined ? plan.keyGroups : plan.groups;
     // Without a boundary, a cursor from before a split usually has too few positions. If it has as many, as for a
     // single key, it fails later, because it lies before the start of the new log.
     if (positions.length !== groups.length) throw compacted('The cursor is from other Raft groups, as before a split.');

@@ -14,8 +14,8 @@ import { readDataGroup } from './group-id.js';
 /** The positions in these lists are sent between nodes, so only append. */
 const STEPS = ['locate', 'pin', 'read'] as const;
 const STATUSES = ['ok', 'unavailable', 'missing', 'diverged', 'before-expiries'] as const;
-const FLAG = { confirm: 1, hasPosition: 2, expiries: 4, parts: 8 } as const;
-const RESULT_FLAG = { current: 1, late: 2, unresolved: 4 } as const;
+const FLAG = { confirm: 1, hasPosition: 2, expiries: 4, parts: 8, share: 16, skip: 32 } as const;
+const RESULT_FLAG = { current: 1, late: 2, unresolved: 4, settled: 8 } as const;
 
 /** Asks which of these groups the callee leads. */
 export interface LocateRequest {
@@ -30,12 +30,25 @@ export interface PinRequest {
   readonly indexes: ReadonlyMap<GroupId, number>;
 }
 
+/** Entries in which the caller knows that nothing matches. The callee may read them all the same. */
+export interface Skip {
+  readonly throughIndex: number;
+  /** Ascending. */
+  readonly except: readonly number[];
+}
+
 export interface GroupRead {
   readonly group: GroupId;
   /** Undefined: start at the applied position. */
   readonly after: TimedPosition | undefined;
   /** Whether the callee must first pass a read barrier as the leader, and check `after` against its log. */
   readonly confirm: boolean;
+  /**
+   * With `parts`: the group's share of the response, relative to the others'. Default: 1. With 0, the callee reads its
+   * log only if that has grown by a few entries.
+   */
+  readonly share?: number | undefined;
+  readonly skip?: Skip | undefined;
 }
 
 /** Selects changes. */
@@ -85,6 +98,8 @@ export interface GroupChanges {
   readonly areExpiriesLate?: boolean;
   /** For a confirmation: a transaction that may have been acknowledged before it has yet to write a requested key. */
   readonly hasUnresolvedParts?: boolean;
+  /** For a confirmation: the callee has found no such transaction. A node of 0.8.0 reports neither. */
+  readonly isSettled?: boolean;
 }
 
 /** An upper bound for the size of changes in a peer call or a response to a client. */
@@ -142,14 +157,31 @@ export const encodeChangesRequest = (request: ChangesRequest): Uint8Array => {
   writeRanges(request.ranges, to);
   // A node of 0.8.0 omits expiries unless they are requested.
   const shared = FLAG.expiries | (request.parts ? FLAG.parts : 0);
-  encodeList(request.groups, to, ({ group, after, confirm }) => {
+  let hasLimits = false;
+  encodeList(request.groups, to, ({ group, after, confirm, share, skip }) => {
+    const limits = (share === undefined ? 0 : FLAG.share) | (skip === undefined ? 0 : FLAG.skip);
+    hasLimits ||= limits !== 0;
     to.varint(group);
-    to.u8(shared | (confirm ? FLAG.confirm : 0) | (after === undefined ? 0 : FLAG.hasPosition));
+    to.u8(shared | limits | (confirm ? FLAG.confirm : 0) | (after === undefined ? 0 : FLAG.hasPosition));
     if (after !== undefined) encodeVersion(after, to);
   });
-  writeTimes(requestedPositions(request), to);
+  writeTimes(requestedPositions(request), to, !hasLimits);
+  if (hasLimits) for (const each of request.groups) writeLimits(each, to);
   return to.view();
 };
+
+const writeLimits = ({ share, skip }: GroupRead, to: ByteWriter): void => {
+  if (share !== undefined) to.varint(share);
+  if (skip === undefined) return;
+  to.varint(skip.throughIndex);
+  encodeList(skip.except, to, (index) => to.varint(index));
+};
+
+const withLimits = (read: GroupRead, flags: number, from: ByteReader): GroupRead => ({
+  ...read,
+  ...(flags & FLAG.share && { share: from.varint() }),
+  ...(flags & FLAG.skip && { skip: { throughIndex: from.varint(), except: decodeList(from, () => from.varint()) } }),
+});
 
 /** @throws RangeError */
 export const decodeChangesRequest = (bytes: Uint8Array): ChangesRequest => {
@@ -162,7 +194,8 @@ export const decodeChangesRequest = (bytes: Uint8Array): ChangesRequest => {
   }
   const readTexts = (): string[] => decodeList(from, () => keyText(from.blob()));
   let shared = 0;
-  const request: ReadRequest = {
+  const allFlags: number[] = [];
+  let request: ReadRequest = {
     step,
     caller,
     waitMs: from.varint(),
@@ -172,11 +205,15 @@ export const decodeChangesRequest = (bytes: Uint8Array): ChangesRequest => {
       const group = readDataGroup(from);
       const flags = from.u8();
       shared |= flags;
+      allFlags.push(flags);
       const after = (flags & FLAG.hasPosition) === 0 ? undefined : decodeVersion(from);
       return { group, after, confirm: (flags & FLAG.confirm) !== 0 };
     }),
   };
   readTimes(from, requestedPositions(request));
+  if (shared & (FLAG.share | FLAG.skip)) {
+    request = { ...request, groups: request.groups.map((read, at) => withLimits(read, allFlags[at]!, from)) };
+  }
   return shared & FLAG.parts ? { ...request, parts: true } : request;
 };
 
@@ -208,10 +245,11 @@ export const encodeGroupChanges = (results: readonly GroupChanges[]): Uint8Array
     });
   });
   const flags = results.map(
-    ({ isCurrent, areExpiriesLate, hasUnresolvedParts }) =>
+    ({ isCurrent, areExpiriesLate, hasUnresolvedParts, isSettled }) =>
       (isCurrent ? RESULT_FLAG.current : 0) |
       (areExpiriesLate ? RESULT_FLAG.late : 0) |
-      (hasUnresolvedParts ? RESULT_FLAG.unresolved : 0),
+      (hasUnresolvedParts ? RESULT_FLAG.unresolved : 0) |
+      (isSettled ? RESULT_FLAG.settled : 0),
   );
   const hasParts = results.some(({ entries }) => entries.some(({ previous }) => previous !== undefined));
   const hasFlags = hasParts || flags.some((each) => each !== 0);
@@ -262,7 +300,8 @@ export const decodeGroupChanges = (bytes: Uint8Array): GroupChanges[] => {
     const isCurrent = (flags & RESULT_FLAG.current) !== 0;
     const areExpiriesLate = (flags & RESULT_FLAG.late) !== 0;
     const hasUnresolvedParts = (flags & RESULT_FLAG.unresolved) !== 0;
-    return { group, status, position, appliedIndex, entries, isCurrent, areExpiriesLate, hasUnresolvedParts };
+    const result = { group, status, position, appliedIndex, entries, isCurrent, areExpiriesLate, hasUnresolvedParts };
+    return flags & RESULT_FLAG.settled ? { ...result, isSettled: true } : result;
   });
   if (from.remaining > 0) for (const { entries } of results) for (const entry of entries) readEntryParts(from, entry);
   return flagged;

@@ -81,13 +81,16 @@ test('requests and results have the documented bytes', () => {
   const timedResult = encodeGroupChanges([{ group, status: 'missing', position: timed, appliedIndex: 8, entries }]);
   expect([...timedResult]).toEqual([...encoded, 11, 0]);
 
+  // So do shares and skips.
+  const limited = { ...read, groups: [{ ...groups[0], share: 12, skip: { throughIndex: 30, except: [20, 21] } }] };
+  const limitedBytes = [2, 1, 97, 6, 7, 1, 1, 98, 1, 1, 99, 1, 3, 7 + 16 + 32, 4, 5, 0, 12, 30, 2, 20, 21];
+  expect([...encodeChangesRequest(limited)]).toEqual(limitedBytes);
+  expect(decodeChangesRequest(Uint8Array.from(limitedBytes))).toEqual(limited);
+
   // The flags follow the times, which are then sent even if they are unknown.
-  for (const [byte, isCurrent, areExpiriesLate, hasUnresolvedParts] of [
-    [1, true, false, false],
-    [2, false, true, false],
-    [4, false, false, true],
-  ] as const) {
-    const flags = { isCurrent, areExpiriesLate, hasUnresolvedParts };
+  const none = { isCurrent: false, areExpiriesLate: false, hasUnresolvedParts: false };
+  for (const [bit, name] of [...Object.keys(none), 'isSettled'].entries()) {
+    const [byte, flags] = [2 ** bit, { ...none, [name]: true }];
     const flagged = encodeGroupChanges([{ group, status: 'missing', position, appliedIndex: 8, entries, ...flags }]);
     expect([...flagged]).toEqual([...encoded, 0, 0, byte]);
     expect(decodeGroupChanges(flagged)).toMatchObject([flags]);

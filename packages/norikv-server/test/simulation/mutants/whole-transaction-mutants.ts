@@ -2,10 +2,12 @@
 import { type DirectedMutant, directed, patch, testsOf } from './mutant.js';
 
 const watches = testsOf('wiring/whole-transactions.integration');
+const catchUps = testsOf('wiring/watch-catch-up.integration');
 const merges = testsOf('core/watch/part-merge');
 const formats = testsOf('domain/txn/formats');
 
 const MERGE = 'core/watch/part-merge';
+const SURVEY = 'core/watch/decision-survey';
 const STREAM = 'core/watch/change-stream';
 
 export const WHOLE_TRANSACTION_MUTANTS: readonly DirectedMutant[] = [
@@ -78,8 +80,20 @@ export const WHOLE_TRANSACTION_MUTANTS: readonly DirectedMutant[] = [
   directed(
     'merge-holds-full-responses',
     watches('only the shares'),
-    'A merge that waits holds a full response for each group.',
-    patch(STREAM, 'this.parts ? due.length / this.groups.length : 1', '1'),
+    'A merge that waits keeps reading the other groups.',
+    patch('core/watch/read-ahead', 'this.#responses.length === 1 && hasBacklog(this.first!)', 'hasBacklog(this.last!)'),
+  ),
+  directed(
+    'survey-omits-decisions',
+    catchUps('reads only its own transactions'),
+    'A narrow watch skips the decisions of its transactions.',
+    patch(SURVEY, 'part === undefined || part.isCopy ||', 'true ||'),
+  ),
+  directed(
+    'survey-ignores-unresolved-parts',
+    catchUps('whose parts are unresolved'),
+    'A narrow watch skips a decision that no resolve names yet.',
+    patch(SURVEY, ' || !(barriers.has(group) || isSettled)', ''),
   ),
   directed(
     'watch-activates-no-copies',

@@ -37,4 +37,6 @@ export interface ExpiryIndex {
   trim(group: GroupId, horizonMs: number): Promise<void>;
   /** Deletes the entries after a time if they have outgrown the group's keys. The index takes no such entry until a build. */
   shrink(group: GroupId, afterMs: number): void;
+  /** Whether the group has grown so much since a shrink that its build should not wait. As of the last `shrink` call. */
+  isOutgrown(group: GroupId): boolean;
 }

@@ -14,6 +14,8 @@ const BUILD_BATCH_ENTRIES = 256;
 /** A trim leaves a range tombstone, which costs more than fewer entries do. */
 const TRIM_ENTRIES_MIN = 256;
 const SHRINK_BYTES_MIN = 256 * 1024;
+/** A build reads a group of this size long before the sweeps need it. */
+const SMALL_GROUP_BYTES = 128 * 1024 * 1024;
 const CURSOR = { stepsMax: 64, asyncReads: true, showExpired: true } as const;
 const NO_BYTES = new Uint8Array(0);
 
@@ -53,6 +55,11 @@ class GroupIndex {
   changedBytes = 0;
   /** The size of the group's keys at the last check. Before the first one, all of the index may be outdated. */
   keyBytes = Number.POSITIVE_INFINITY;
+  /** The bytes of the entries staged since the last shrink that were after the time of the check before them. */
+  farBytes = 0;
+  nearToMs = Number.POSITIVE_INFINITY;
+  /** Until the build that follows a shrink: the size of the group's keys from which that should not wait. */
+  outgrownBytes = Number.POSITIVE_INFINITY;
   /** Counts the changes of `completeToMs`, so that a build notices a loss of what it has written. */
   revision = 0;
   /** The running builds. Each misses the writes after its start, so those are indexed whenever they expire. */
@@ -106,6 +113,7 @@ export class LsmExpiryIndex implements ExpiryIndex {
       const stored = keyOf(group, expiresAtMs, key, staging);
       this.#batch.put(stored, NO_BYTES);
       index.changedBytes += stored.length;
+      if (expiresAtMs > index.nearToMs) index.farBytes += stored.length;
     }
     index.onIndexed?.(key, expiresAtMs);
   }
@@ -203,13 +211,22 @@ export class LsmExpiryIndex implements ExpiryIndex {
     const keyBytes = this.#lsm.approximateSize(rangeOf(group), { uncompressed: true });
     index.changedBytes += Math.max(0, index.keyBytes - keyBytes);
     index.keyBytes = keyBytes;
+    index.nearToMs = afterMs;
     if (index.changedBytes < SHRINK_BYTES_MIN || index.completeToMs <= afterMs) return;
     const range = { gte: keyOf(group, afterMs + 1), lt: indexRangeOf(group).lt };
-    const bytes = Math.min(index.changedBytes, this.#lsm.approximateSize(range, { uncompressed: true }));
+    const flushedBytes = Math.min(index.changedBytes, this.#lsm.approximateSize(range, { uncompressed: true }));
+    // A new store has no tables yet, and would index every renewal until several flushes have shown their size.
+    const bytes = Math.max(flushedBytes, keyBytes < SMALL_GROUP_BYTES ? index.farBytes : 0);
     if (bytes < Math.max(SHRINK_BYTES_MIN, 2 * keyBytes)) return;
     this.#setComplete(group, afterMs);
     this.#delete(range.gte, range.lt);
-    index.changedBytes = 0;
+    index.changedBytes = index.farBytes = 0;
+    index.outgrownBytes = keyBytes * 2 + SMALL_GROUP_BYTES;
+  }
+
+  isOutgrown(group: GroupId): boolean {
+    const index = this.#groups.get(group);
+    return index !== undefined && index.keyBytes > index.outgrownBytes;
   }
 
   /** Call it right before these unreadable ranges are deleted. */
@@ -254,6 +271,7 @@ export class LsmExpiryIndex implements ExpiryIndex {
   #setComplete(group: GroupId, toMs: number): void {
     const index = this.#groups.get(group)!;
     index.completeToMs = toMs;
+    index.outgrownBytes = Number.POSITIVE_INFINITY;
     index.revision++;
     this.#dirty.add(group);
   }

@@ -187,7 +187,7 @@ export class Expiries {
   #needsBuild({ machine, nextBuildMs }: Replica): boolean {
     const { index, clock, clocks } = this.#context;
     const isNeededSoon = index.completeToMs(machine.group) <= clocks.nowMs(machine.group) + BUILD_MARGIN_MS;
-    return isNeededSoon && clock.monotonic() >= nextBuildMs;
+    return (isNeededSoon || index.isOutgrown(machine.group)) && clock.monotonic() >= nextBuildMs;
   }
 
   async #buildAll(): Promise<void> {

@@ -1,7 +1,7 @@
 import { systemClock } from 'nori-io';
 import { MemoryFileSystem } from 'nori-io/memory';
 import { inlineExecutor, Lsm, WriteBatch } from 'nori-lsm';
-import { expect, test } from 'vitest';
+import { expect, test, vi } from 'vitest';
 import { LsmExpiryIndex } from '../../../src/adapters/storage/lsm-expiry-index.js';
 import { rangeOf } from '../../../src/adapters/storage/stored-entry.js';
 import { asGroupId } from '../../../src/domain/cluster/groups.js';
@@ -29,4 +29,25 @@ test("an outgrown index shrinks only after the ingestion of another group's snap
   expect([attempts > 0, index.completeToMs(GROUP)]).toEqual([true, Infinity]);
   index.shrink(GROUP, 1000);
   expect(index.completeToMs(GROUP)).toBe(1000);
+});
+
+test('a new store stops indexing far expiries before its first flush, until its group has grown large', async () => {
+  const fs = new MemoryFileSystem();
+  await using lsm = await Lsm.open({ dir: '/db', fs, wal: false, executor: inlineExecutor(fs) });
+  const index = new LsmExpiryIndex(lsm, new WriteBatch(), systemClock);
+  index.open(GROUP, () => {});
+  await index.build(GROUP, 0, new AbortController().signal);
+  const completeAfter = (expiresAtMs: number): number => {
+    for (let put = 0; put < 300; put++) index.stage(GROUP, new Uint8Array(1000), expiresAtMs, new ByteWriter());
+    index.shrink(GROUP, 1000);
+    return index.completeToMs(GROUP);
+  };
+  expect([500, 500, 5000].map(completeAfter)).toEqual([Infinity, Infinity, 1000]);
+  expect(index.isOutgrown(GROUP)).toBe(false);
+
+  vi.spyOn(lsm, 'approximateSize').mockReturnValueOnce(2 ** 28);
+  index.shrink(GROUP, 1000);
+  expect(index.isOutgrown(GROUP)).toBe(true);
+  await index.build(GROUP, 0, new AbortController().signal);
+  expect(index.isOutgrown(GROUP)).toBe(false);
 });

@@ -17,7 +17,7 @@ const SMALLEST: Readonly<Record<string, Readonly<Record<string, number>>>> = {
   },
   'core/expiry/due-keys': { AHEAD_MS: 1500, PAGE_ENTRIES: 4 },
   'core/expiry/expiries': { TRIM_INTERVAL_MS: 2000, BUILD_MARGIN_MS: 1000, SHRINK_WRITES: 8 },
-  [INDEX]: { BUILD_BATCH_ENTRIES: 4, TRIM_ENTRIES_MIN: 4, SHRINK_BYTES_MIN: 512 },
+  [INDEX]: { BUILD_BATCH_ENTRIES: 4, TRIM_ENTRIES_MIN: 4, SHRINK_BYTES_MIN: 512, SMALL_GROUP_BYTES: 4096 },
   'adapters/storage/lsm-split-copy': { SLICE_BYTES: 512, RANGE_SLICES_MAX: 3, WAITING_BYTES_MAX: 4096 },
   'core/split/split-coordinator': { BACKOFF_MS: 50 },
   'core/changes/history-retention': { TRIM_INTERVAL_MS: 1000 },

@@ -29,9 +29,13 @@ const coresIn = (list) =>
     return Array.from({ length: last - first + 1 }, (_, at) => first + at);
   });
 
+/** @type {(id: string, perSecond: number, plan: Plan) => number} The operations of one window. */
+const windowCount = (id, perSecond, { windowMs, putKeys }) =>
+  Math.max(Math.ceil((perSecond * windowMs) / 1000), id === 'put' ? putKeys : 0);
+
 /** @type {(generator: FrameGenerator, pid: number, target: Target, plan: Plan) => Promise<object>} */
-const highestRate = async (generator, pid, { id, perNodePerS, p95Ms: limitMs }, { steps, windowMs, warmupMs }) => {
-  const offer = (perSecond, ms) => generator.run(id, { count: Math.ceil((perSecond * ms) / 1000), perSecond, limitMs });
+const highestRate = async (generator, pid, { id, perNodePerS, p95Ms: limitMs }, plan) => {
+  const { steps, warmupMs } = plan;
   const warmPerS = perNodePerS / 3;
   await generator.run(id, {
     count: Math.ceil((warmPerS * warmupMs) / 1000),
@@ -48,14 +52,15 @@ const highestRate = async (generator, pid, { id, perNodePerS, p95Ms: limitMs }, 
     const node = cpuSecondsOf(pid);
     const own = cpuSecondsOf(process.pid);
     const from = monotonicMicros();
-    const p95Ms = await offer(perSecond, windowMs);
+    const count = windowCount(id, perSecond, plan);
+    const p95Ms = await generator.run(id, { count, perSecond, limitMs });
     isRepeat = p95Ms > limitMs && !isRepeat;
     if (p95Ms > limitMs) {
       if (!isRepeat) high = perSecond;
       continue;
     }
     low = perSecond;
-    const microsEach = 1e9 / (perSecond * windowMs);
+    const microsEach = 1e6 / count;
     const nodeMicros = microsEach * (cpuSecondsOf(pid) - node);
     const generatorMicros = microsEach * (cpuSecondsOf(process.pid) - own);
     best = { perSecond, p95Ms, nodeMicros, generatorMicros, windows: [[from, monotonicMicros()]] };
@@ -64,8 +69,8 @@ const highestRate = async (generator, pid, { id, perNodePerS, p95Ms: limitMs }, 
 };
 
 /** @type {(generator: FrameGenerator, target: Target, plan: Plan) => Promise<number>} Whatever the latency. */
-const peakRate = async (generator, { id, perNodePerS }, { windowMs }) => {
-  const count = Math.ceil((perNodePerS * windowMs) / 1000);
+const peakRate = async (generator, { id, perNodePerS }, plan) => {
+  const count = windowCount(id, perNodePerS, plan);
   const { refusals } = generator;
   const startMs = performance.now();
   await generator.run(id, { count, ...UNPACED });
@@ -81,11 +86,12 @@ const workloadOf = (target) => ({
       const allowed = affinity(process.pid);
       const [first, second] = coresIn(allowed);
       if (second === undefined) throw new Error('this suite needs two cores');
-      const generator = await FrameGenerator.open(endpoint, plan);
+      const keys = target.id === 'put' ? plan.putKeys : plan.keys;
+      const generator = await FrameGenerator.open(endpoint, { ...plan, keys });
       try {
         affinity(pid, String(first));
         affinity(process.pid, String(second));
-        await generator.run('put', { count: plan.keys, ...UNPACED });
+        await generator.run('put', { count: keys, ...UNPACED });
         // The load's compactions would fail the first rate of the search, which then never tries a higher one.
         await untilIdle(SETTLE_MS, undefined, [pid]);
         const highest = await highestRate(generator, pid, target, plan);
@@ -107,7 +113,17 @@ const workloadOf = (target) => ({
 /** @type {import('../runner/rows.mjs').Suite} */
 export const oneCore = {
   about: "One node on one core, without replication: the highest rate that keeps each design target's p95",
-  full: { rounds: 3, nodes: 1, keys: 100_000, valueBytes: 1024, steps: 5, windowMs: 2000, warmupMs: 3000 },
-  quick: { rounds: 1, keys: 1000, steps: 2, windowMs: 200, warmupMs: 200 },
+  // The keys of the puts fill the largest memtable more than twice, and each window writes them all.
+  full: {
+    rounds: 3,
+    nodes: 1,
+    keys: 100_000,
+    putKeys: 300_000,
+    valueBytes: 1024,
+    steps: 5,
+    windowMs: 2000,
+    warmupMs: 3000,
+  },
+  quick: { rounds: 1, keys: 1000, putKeys: 1000, steps: 2, windowMs: 200, warmupMs: 200 },
   workloads: TARGETS.filter(({ id }) => !id.startsWith('scan')).map(workloadOf),
 };

@@ -14,9 +14,6 @@ import { runScanIndexTask } from './task/scan-index-task.js';
 import { collectThreadGarbage } from './task/thread-garbage.js';
 import type { TaskReply, TaskRequest, ThreadData } from './worker-executor.js';
 
-/** Enough to give the event loop priority. A thread that has a core to itself is not slowed down. */
-const NICENESS = 10;
-
 const OPERATIONS = {
   flush: 'Cannot flush a memtable',
   compact: 'Cannot compact tables',
@@ -40,8 +37,8 @@ const lowerThreadPriority = (niceness: number): void => {
 };
 
 const port = parentPort;
-const { isUrgent, zlibGate } = (workerData ?? {}) as Partial<ThreadData>;
-if (port !== null && !isUrgent) lowerThreadPriority(NICENESS);
+const { niceness, zlibGate } = (workerData ?? {}) as Partial<ThreadData>;
+if (niceness) lowerThreadPriority(niceness);
 if (zlibGate !== undefined) useZlibGate(zlibGate);
 const host = { clock: taskClock(systemClock), onNextTable: collectThreadGarbage };
 

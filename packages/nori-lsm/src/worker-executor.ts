@@ -2,6 +2,9 @@
 // never waits for a compaction. These threads have a low priority. An unprivileged thread cannot raise its priority
 // again, so urgent flushes and compactions run on a second thread each, at normal priority.
 //
+// On one core, a busy event loop leaves a flush of low priority too little time, and an urgent one takes half of the
+// core. Either delays writes. So all flushes there run on one thread of medium priority, as do urgent compactions.
+//
 // All databases in the process share the threads. A thread starts on demand, does not keep the process alive while
 // idle, and stops on `releaseMemory` or when the last database closes.
 //
@@ -13,6 +16,16 @@ import { builtinModule, closeZlibGate, Keyring } from 'nori-io';
 import { type ErrorText, LsmError, type LsmErrorCode } from './base/errors.js';
 import type { KeyDirectoryTask, KeyFileTask, Task, TaskExecutor, TaskResult } from './base/task.js';
 
+/** Added to a thread's niceness. Beside a busy event loop, it gets a half, a quarter or a tenth of their core. */
+const NICENESS = { urgent: 0, medium: 5, low: 10 } as const;
+
+/** The process may be pinned at any time. */
+const nicenessOf = (kind: Task['kind'], isUrgent = false): number => {
+  const hasOneCore = builtinModule('node:os').availableParallelism() === 1;
+  if (hasOneCore && (isUrgent || kind === 'flush')) return NICENESS.medium;
+  return isUrgent ? NICENESS.urgent : NICENESS.low;
+};
+
 /** The message to a worker thread. */
 export interface TaskRequest {
   readonly id: number;
@@ -20,7 +33,7 @@ export interface TaskRequest {
 }
 /** The `workerData` of a worker thread. */
 export interface ThreadData {
-  readonly isUrgent: boolean;
+  readonly niceness: number;
   readonly zlibGate: Int32Array;
 }
 export type TaskReply =
@@ -65,8 +78,8 @@ class Thread {
    * @param entry the worker script
    * @param ended called when the thread can accept no more tasks
    */
-  constructor(entry: string, isUrgent: boolean, ended: () => void) {
-    const workerData: ThreadData = { isUrgent, zlibGate: this.#zlibGate };
+  constructor(entry: string, niceness: number, ended: () => void) {
+    const workerData: ThreadData = { niceness, zlibGate: this.#zlibGate };
     const worker = new (builtinModule('node:worker_threads').Worker)(entry, {
       name: 'nori-lsm',
       workerData,
@@ -126,12 +139,12 @@ class Thread {
 /** Runs the tasks of one kind and priority on a lazily started thread. */
 class Lane {
   readonly #entry: string;
-  readonly #isUrgent: boolean;
+  readonly #niceness: number;
   #thread: Thread | undefined;
 
-  constructor(entry: string, isUrgent: boolean) {
+  constructor(entry: string, niceness: number) {
     this.#entry = entry;
-    this.#isUrgent = isUrgent;
+    this.#niceness = niceness;
   }
 
   run(task: TaskRequest['task']): Promise<TaskResult> {
@@ -153,7 +166,7 @@ class Lane {
 
   #started(): Thread {
     if (this.#thread !== undefined) return this.#thread;
-    const thread = new Thread(this.#entry, this.#isUrgent, () => {
+    const thread = new Thread(this.#entry, this.#niceness, () => {
       if (this.#thread === thread) this.#thread = undefined;
     });
     this.#thread = thread;
@@ -171,20 +184,20 @@ class WorkerExecutor implements TaskExecutor {
   }
 
   async run(task: Task): Promise<TaskResult> {
-    return this.#lane(task.kind, { isUrgent: task.isUrgent ?? false }).run(task);
+    return this.#lane(task.kind, task.isUrgent).run(task);
   }
 
   /** Builds are short and rare, so they share the thread of exports. */
   async buildKeyFile(task: KeyFileTask): Promise<TaskResult> {
-    return this.#lane('export', { isUrgent: false }).run(task);
+    return this.#lane('export').run(task);
   }
 
   async buildKeyDirectory(task: KeyDirectoryTask): Promise<TaskResult> {
-    return this.#lane('export', { isUrgent: false }).run(task);
+    return this.#lane('export').run(task);
   }
 
   prepare(): void {
-    if (this.#users > 0) this.#lane('flush', { isUrgent: false }).prepare();
+    if (this.#users > 0) this.#lane('flush').prepare();
   }
 
   releaseMemory(): void {
@@ -200,9 +213,10 @@ class WorkerExecutor implements TaskExecutor {
     for (const lane of this.#lanes.values()) lane.stop();
   }
 
-  #lane(kind: Task['kind'], { isUrgent }: { readonly isUrgent: boolean }): Lane {
-    const name = isUrgent ? `urgent ${kind}` : kind;
-    const lane = this.#lanes.get(name) ?? new Lane(this.#entry, isUrgent);
+  #lane(kind: Task['kind'], isUrgent?: boolean): Lane {
+    const niceness = nicenessOf(kind, isUrgent);
+    const name = `${kind} ${niceness}`;
+    const lane = this.#lanes.get(name) ?? new Lane(this.#entry, niceness);
     this.#lanes.set(name, lane);
     return lane;
   }

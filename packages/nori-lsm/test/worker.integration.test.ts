@@ -211,7 +211,7 @@ test('an exiting thread does not fail the tasks of its replacement', async () =>
 const yielding = (): number =>
   readdirSync('/proc/self/task').filter((thread) => {
     const stat = readFileSync(`/proc/self/task/${thread}/stat`, 'utf8');
-    return Number(stat.slice(stat.lastIndexOf(')') + 2).split(' ')[16]) >= 10;
+    return Number(stat.slice(stat.lastIndexOf(')') + 2).split(' ')[16]) >= 5;
   }).length;
 
 test.runIf(process.platform === 'linux')(

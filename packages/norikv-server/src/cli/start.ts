@@ -14,6 +14,7 @@ import { collectBuffersEarly } from '../adapters/process/dead-buffers.js';
 import { prepareHeap } from '../adapters/process/heap-settings.js';
 import { releaseMemoryWhenIdle } from '../adapters/process/idle-collector.js';
 import { notifyReady, notifyStatus } from '../adapters/process/notify-systemd.js';
+import { adaptToOneCore } from '../adapters/process/one-core.js';
 import { threadPoolProblem } from '../adapters/process/thread-pool.js';
 import type { RestartWatcher } from '../adapters/restart/restart-watcher.js';
 import { storedWorkers } from '../adapters/storage/worker-dirs.js';
@@ -114,6 +115,7 @@ const withLog = async (
 ): Promise<void> => {
   surviveBrokenPipe();
   prepareHeap(config.memoryBudgetBytes);
+  adaptToOneCore();
   const isSmall = isSmallBudget(config.memoryBudgetBytes ?? Number.POSITIVE_INFINITY);
   collectBuffersEarly(isSmall ? machineMemory().usableBytes / (config.workers ?? 1) : undefined);
   const { otlpFromEnvironment } = await import('nori-observe/otlp');

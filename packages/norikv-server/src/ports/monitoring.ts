@@ -1,6 +1,7 @@
 // The reports that a node sends to the dashboard, `norikv top` and other nodes. They are serialized unchanged, as
 // JSON or MessagePack, so the property names are part of the wire format. No property may be null.
 
+import type { RequestMix } from '../domain/cluster/request-mix.js';
 import type { EncryptionStatus } from './encryption.js';
 import type { IntegrityStatus } from './integrity.js';
 import type { StorageStats } from './storage.js';
@@ -136,6 +137,12 @@ export interface SplitStatus {
   readonly startsInMs?: number | undefined;
 }
 
+/** A member's recent requests. Older ones count less (core/split/observed-requests.ts). */
+export interface ReportedRequests extends Readonly<RequestMix> {
+  /** The process has started with a replica, so it lacks earlier requests. */
+  readonly hadData: boolean;
+}
+
 /** What the cluster survives, as one node sees it. */
 export interface ReplicationSummary {
   readonly factor: number;
@@ -192,6 +199,8 @@ export interface NodeReport {
   readonly encryption?: EncryptionStatus | undefined;
   /** Absent if the cluster has always had several Raft groups. */
   readonly split?: SplitStatus | undefined;
+  /** Absent with several Raft groups, and from a node of 0.8.0. */
+  readonly requests?: ReportedRequests;
   /** Whether the replica has stopped for the switch of a split. */
   readonly isSealed?: boolean;
   readonly replication?: ReplicationReport | undefined;

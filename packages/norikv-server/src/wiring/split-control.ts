@@ -2,8 +2,9 @@
 import { readLoadCounters } from '../adapters/telemetry/monitoring-input.js';
 import { requestReport } from '../core/monitoring/cluster-watcher.js';
 import type { SplitHealth } from '../core/monitoring/health-input.js';
+import { OwnRequests } from '../core/split/observed-requests.js';
 import { SplitControl } from '../core/split/split-control.js';
-import { SplitScheduler } from '../core/split/split-scheduler.js';
+import { AUTOMATIC_SPLIT_MS, SplitScheduler } from '../core/split/split-scheduler.js';
 import type { MemberId } from '../domain/cluster/hosts.js';
 import { ONLY_GROUP } from '../domain/cluster/split-state.js';
 import type { NodeReport } from '../ports/monitoring.js';
@@ -51,12 +52,20 @@ export const serveSplitControl = (node: JoinedNode, served: ServedSplit | undefi
     const split = () => ({ split: control.recorded });
     return { part: control, status: split, report: split };
   }
+  const waitMs = node.host.automaticSplitMs ?? AUTOMATIC_SPLIT_MS;
+  const requests = new OwnRequests({
+    clock,
+    waitMs,
+    take: () => node.service.takeRequests(),
+    leads: () => opened.store.leads(ONLY_GROUP),
+    hadData: !opened.store.isBlank(ONLY_GROUP),
+  });
   const scheduler = new SplitScheduler({
     ...common,
     control,
     isUp: (id) => gossipStateOf(id) === 'alive' && !cluster.links?.isUnresponsive(id),
     replaceAfterMs: config.replaceAfterMs,
-    waitMs: node.host.automaticSplitMs,
+    waitMs,
   });
   meta.onChange(() => scheduler.wake());
   scheduler.wake();
@@ -73,8 +82,10 @@ export const serveSplitControl = (node: JoinedNode, served: ServedSplit | undefi
     }
     const roomBytes = isExpected && estimate.isSampled ? estimate.roomBytes : 0;
     room.set(roomBytes);
+    requests.sample();
     return {
       status,
+      deferral: scheduler.deferral,
       needsForce: !meta.state.hasDefaultGroup,
       replicaBytes,
       roomBytes,
@@ -86,7 +97,7 @@ export const serveSplitControl = (node: JoinedNode, served: ServedSplit | undefi
   return {
     part: control,
     status: split,
-    report: split,
+    report: () => ({ ...split(), requests: requests.sample() }),
     sample: () => ({ split: sample() }),
     close: { monitors: () => scheduler.close() },
   };

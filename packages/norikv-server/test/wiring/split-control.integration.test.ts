@@ -2,6 +2,7 @@
 import { afterEach, describe, expect, test } from 'vitest';
 import { SplitCluster } from './split-cluster.js';
 import { isReady } from './virtual-cluster.js';
+import { put, write } from './watcher.js';
 
 /** As `loadConfig` resolves the setting for a small cluster. */
 const DEFAULT = { hasDefaultGroups: true };
@@ -136,6 +137,25 @@ describe('norikv split', () => {
     expect(codesOf().filter((code) => code.startsWith('SPLIT'))).toEqual([]);
     expect(cluster.nodes.n1.registry.read('norikv_split_running').series[0].value).toBe(0);
   });
+});
+
+test('transactions over several shards defer the automatic split under any leader, but not a manual one', async () => {
+  const options = { automaticSplitMs: 6000 };
+  cluster = await SplitCluster.start(3, DEFAULT, options);
+  const transfer = (tag) => [put(`${tag}a`), put(`${tag}b`)];
+  await write(cluster, 'n1', transfer(''), transfer('{t}'), put('c'), put('d'));
+  await cluster.clock.advanceAsync(1000);
+  await cluster.moveLeader(
+    1,
+    ['n1', 'n2'].find((id) => !cluster.nodes[id].parts.opened.store.leads(1)),
+  );
+  for (const id of ['n4', 'n5']) cluster.start(id, options);
+  await cluster.until(() => cluster.running.every(isReady) && codesOf('n5').includes('SPLIT_DEFERRED'));
+  await cluster.clock.advanceAsync(12_000);
+  expect(statusOf('n5').problems).toMatchObject([
+    { code: 'SPLIT_DEFERRED', advice: expect.stringMatching(/^25 % .* hash tag, or add nodes/) },
+  ]);
+  expect(await cluster.settle(cluster.nodes.n5.service.split({ groups: 2 }))).toMatchObject({ phase: 'copying' });
 });
 
 test('a cluster that grows is advised, then announces its split, and then splits by itself', async () => {

@@ -98,7 +98,7 @@ const warnOfSplit = async (session: SessionOptions): Promise<void> => {
   ).catch(() => undefined);
   if (status?.split?.phase !== SplitPhase.PLANNED) return;
   writeError(
-    'WARNING: The cluster has more members than its one Raft group needs, and will split it by itself after an hour. ' +
+    'WARNING: The cluster has more members than its one Raft group needs, and may split it by itself after an hour. ' +
       'To keep one group, decommission the spare nodes, or run norikv split --cancel.',
   );
 };

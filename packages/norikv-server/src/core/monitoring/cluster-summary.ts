@@ -35,8 +35,8 @@ export const summarize = (cluster: Cluster): ClusterSummary => {
 
 /** A problem is reported only after a few seconds, so the states of the nodes and groups count too. */
 const troubleOf = ({ nodes, groups, problems }: Cluster): string | undefined => {
-  // Advice to split reports no fault: the cluster serves with full redundancy.
-  const troubles = problems.filter(({ code }) => code !== 'SPLIT_ADVISED');
+  // Advice about a split reports no fault: the cluster serves with full redundancy.
+  const troubles = problems.filter(({ code }) => code !== 'SPLIT_ADVISED' && code !== 'SPLIT_DEFERRED');
   if (troubles.length > 0) return troubles.every(isProgress) ? PROGRESS.headline : 'Degraded';
   const [silent, ...more] = nodes.filter(({ state }) => state !== 'alive');
   if (more.length > 0) return `${1 + more.length} nodes do not respond`;

@@ -47,6 +47,7 @@ export type ProblemCode =
   | 'WORKERS_IDLE'
   | 'CLUSTER_TOO_LARGE'
   | 'SPLIT_ADVISED'
+  | 'SPLIT_DEFERRED'
   | 'SPLIT_PLANNED'
   | 'SPLIT_RUNNING'
   | 'SPLIT_FAILED'

@@ -77,6 +77,8 @@ export interface CpuTimes {
 /** The state of a node in a cluster with one Raft group. */
 export interface SplitHealth {
   readonly status: SplitStatus;
+  /** Why the automatic split would slow the cluster down. Empty if it would not. */
+  readonly deferral: string;
   /** The operator has chosen one group. */
   readonly needsForce: boolean;
   /** The size of this node's replica, and the free space that its copy would need. 0 without a replica. */

@@ -19,7 +19,7 @@ const GETS_PER_MS_MIN = 2;
 
 const COST =
   'It needs disk space for a second copy, pauses requests for some seconds, makes transactions over several keys ' +
-  'two to three times as costly, and cannot be undone.';
+  'up to ten times as costly, and cannot be undone.';
 const KEEP = 'To keep one group, run norikv split --cancel.';
 
 const warning = (code: Condition['code'], subject: string, message: string, advice: string): Condition[] => [
@@ -108,7 +108,13 @@ const saturatedByGets = (now: HealthInput, before: HealthInput): Condition[] => 
 
 export const splitConditions = (now: HealthInput, before: HealthInput): Condition[] => {
   if (now.split === undefined) return [];
-  const { status } = now.split;
+  const { status, deferral } = now.split;
+  if (status.phase === 'planned' && deferral) {
+    const message = 'The cluster has grown, but does not split its Raft group, because that would make it slower.';
+    const remedy =
+      'Give keys that are used together a common hash tag, or add nodes. To split anyway, run norikv split.';
+    return warning('SPLIT_DEFERRED', '', message, `${deferral} ${remedy} ${KEEP}`);
+  }
   if (status.phase !== 'none' && status.phase !== 'cancelled')
     return ofPhase(status, now.split.roomBytes, now.replication.factor);
   return [...(status.automatic ? outgrown(now) : []), ...saturatedByGets(now, before)];

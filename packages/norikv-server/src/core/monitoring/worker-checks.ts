@@ -69,7 +69,7 @@ const tooFewGroups = ({ nodes, groupCount = 0, split }: HealthInput): Condition[
         split === undefined
           ? 'Lower --workers, or restore a backup with more --replication-groups.'
           : `Lower --workers, or run norikv split${split.needsForce ? ' --force' : ''}, which pauses requests for some ` +
-            'seconds, and makes transactions over several keys two to three times as costly.',
+            'seconds, and makes transactions over several keys up to ten times as costly.',
     },
   ];
 };

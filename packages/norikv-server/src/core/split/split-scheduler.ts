@@ -2,16 +2,19 @@ import { automaticSplitMembers, manyGroupsFor } from '../../domain/cluster/defau
 import { distinctHosts, type MemberId } from '../../domain/cluster/hosts.js';
 import type { NodeVersion } from '../../domain/cluster/meta-command.js';
 import type { MetaState } from '../../domain/cluster/meta-state.js';
+import { membersToBreakEven, spreadShareOf } from '../../domain/cluster/request-mix.js';
 import type { SplitStatus } from '../../ports/monitoring.js';
 import { PeriodicTask, type PeriodicTaskDependencies } from '../cluster/periodic-task.js';
+import { ClusterRequests } from './observed-requests.js';
 import { describeDecommission, type SplitControl, stayingMembers } from './split-control.js';
 
-const AUTOMATIC_SPLIT_MS = 3_600_000;
+export const AUTOMATIC_SPLIT_MS = 3_600_000;
 const INTERVAL_MS = 2_000;
 /** How many times the members are inspected during the wait. Gossip knows only whether they run. */
 const INSPECTIONS_PER_WAIT = 120;
 /** After this long without a sample, this process was paused, and cannot vouch for that time. */
 const GAP_MS = 60_000;
+const UNREPRESENTATIVE = 'Too few requests are known since a restart to tell whether a split would slow them down.';
 
 export interface SplitSchedulerDependencies extends PeriodicTaskDependencies {
   readonly state: () => MetaState;
@@ -36,6 +39,9 @@ export interface SplitSchedulerDependencies extends PeriodicTaskDependencies {
  *
  * A member's hour starts over when it is down, restarts or is not ready. Every member's hour starts over after a
  * decommission, an upgrade, a hold on the feature level, or a split that gave up.
+ *
+ * A split cannot be undone, and makes requests over several shards dearer. So the hour runs only while the members'
+ * reported requests show that it would not slow the cluster down ({@link ClusterRequests}).
  */
 export class SplitScheduler extends PeriodicTask {
   readonly #deps: SplitSchedulerDependencies;
@@ -50,12 +56,14 @@ export class SplitScheduler extends PeriodicTask {
   /** The revision of the split's record that the samples belong to. */
   #revision = 0;
   #progress: SplitStatus | undefined;
+  readonly #requests: ClusterRequests;
 
   constructor(deps: SplitSchedulerDependencies) {
     const { waitMs = AUTOMATIC_SPLIT_MS } = deps;
     super(deps, 'The automatic split', INTERVAL_MS);
     this.#deps = deps;
     this.#waitMs = waitMs;
+    this.#requests = new ClusterRequests(deps.clock, waitMs);
   }
 
   get status(): SplitStatus | undefined {
@@ -63,13 +71,33 @@ export class SplitScheduler extends PeriodicTask {
     const status = control.recorded;
     if (status?.phase === 'copying' && this.#progress?.revision === status.revision) return this.#progress;
     if (status === undefined || !this.#isPlanned(status)) return status;
-    const blocked = this.#blocked();
+    const blocked = this.#blocked() || this.deferral || this.#unjudged();
     const dueMs = blocked === '' && this.#revision === status.revision ? this.#dueMs : undefined;
     const startsInMs = dueMs === undefined ? undefined : Math.max(0, dueMs - clock.monotonic());
     if (status.phase === 'failed') return { ...status, startsInMs };
     const few = dueMs === undefined ? `Fewer than ${this.#membersNeeded} members are healthy.` : '';
     const reason = blocked || this.#obstacle || few || this.#restarting();
     return { ...status, phase: 'planned', groups: manyGroupsFor(stayingMembers(state()).length), reason, startsInMs };
+  }
+
+  /** Why the planned split would slow the cluster down. Empty if it would not. */
+  get deferral(): string {
+    const { control, state } = this.#deps;
+    const status = control.recorded;
+    if (status === undefined || !this.#isPlanned(status)) return '';
+    const { mix } = this.#requests;
+    const needed = membersToBreakEven(mix, state().settings!.replicationFactor);
+    const members = stayingMembers(state()).length;
+    if (needed <= members) return '';
+    const percent = Number((100 * spreadShareOf(mix)).toPrecision(2));
+    return (
+      `${percent} % of the recent requests are transactions or scans over several shards. ` +
+      `A split would serve them as fast only with about ${needed} members, and the cluster has ${members}.`
+    );
+  }
+
+  #unjudged(): string {
+    return this.#requests.isRepresentative(stayingMembers(this.#deps.state())) ? '' : UNREPRESENTATIVE;
   }
 
   get #membersNeeded(): number {
@@ -121,6 +149,7 @@ export class SplitScheduler extends PeriodicTask {
     const { obstacle, reports } = await control.inspect();
     this.#inspectedMs = clock.monotonic();
     this.#obstacle = obstacle;
+    for (const { id, incarnation } of state().nodes.values()) this.#requests.note(id, incarnation, reports.get(id));
     this.#unready = [...reports].flatMap(([id, report]) => (report?.ready ? [] : id));
     if (!this.#sample() || !this.#isDue || obstacle !== '' || this.isClosed) return;
     const groupCount = manyGroupsFor(stayingMembers(state()).length);
@@ -152,6 +181,7 @@ export class SplitScheduler extends PeriodicTask {
       else if (this.#healthy.get(id)?.incarnation !== incarnation)
         this.#healthy.set(id, { sinceMs: nowMs, incarnation });
     }
+    if (this.deferral !== '' || this.#unjudged() !== '') this.#healthy.clear();
     return true;
   }
 }

@@ -59,8 +59,18 @@ export class Splits {
       for (const key of keys) await caller.put(key);
     };
     await Promise.all(sim.families.map(fill));
-    if (sim.profile.choices.splits.automaticMs === undefined) sim.background(this.#operate());
+    sim.background(sim.profile.choices.splits.automaticMs === undefined ? this.#operate() : this.#overrule());
     sim.background(this.#watchCopies());
+  }
+
+  /** The automatic split may wait for as long as the workload lasts. The operator then splits by hand. */
+  async #overrule(): Promise<void> {
+    const defers = ({ parts }: SimulatedNode): boolean =>
+      /several shards/.test(parts?.service.status().split?.reason ?? '');
+    while (!this.isCommitted && !this.#sim.nodes.some(defers)) await this.#sim.pause(100);
+    if (this.isCommitted) return;
+    this.#sim.count('automatic split deferred');
+    await this.#operate();
   }
 
   async #operate(): Promise<void> {

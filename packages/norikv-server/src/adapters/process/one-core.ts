@@ -52,7 +52,8 @@ export const adaptToOneCore = (system = SYSTEM): NodeJS.Timeout => {
     const before = { cores, periods };
     cores = system.machineCores();
     if (cores !== before.cores) endPacing();
-    const [hasOne, hadOne] = [cores < 2, before.cores < 2];
+    const hasOne = cores < 2;
+    const hadOne = before.cores < 2;
     if (hasOne !== hadOne) system.setFlagsFromString(hasOne ? '--no-parallel-scavenge' : '--parallel-scavenge');
     if (!hasOne) return;
     if (!hadOne) system.lowerHelperPriority();

@@ -30,12 +30,15 @@ const NEVER_SET = new Int32Array(new SharedArrayBuffer(4));
 
 /** Pauses the event loop whenever the process has used more than so many cores. Clear the timer to end that. */
 export const paceToQuota = (cores: number, { cpuMs, monotonic, pause }: PacedProcess = thisProcess): NodeJS.Timeout => {
-  let [lastCpuMs, lastMs] = [cpuMs(), monotonic()];
+  let lastCpuMs = cpuMs();
+  let lastMs = monotonic();
   let debtMs = 0;
   const tick = (): void => {
-    const [usedMs, nowMs] = [cpuMs(), monotonic()];
+    const usedMs = cpuMs();
+    const nowMs = monotonic();
     debtMs = Math.min(DEBT_MS_MAX, Math.max(-BURST_MS, debtMs + usedMs - lastCpuMs - cores * (nowMs - lastMs)));
-    [lastCpuMs, lastMs] = [usedMs, nowMs];
+    lastCpuMs = usedMs;
+    lastMs = nowMs;
     if (debtMs > 0) pause(Math.min(PAUSE_MS_MAX, debtMs / cores));
   };
   return setInterval(tick, TICK_MS).unref();

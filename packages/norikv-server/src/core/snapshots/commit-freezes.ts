@@ -5,7 +5,7 @@ import type { GroupId } from '../../domain/cluster/groups.js';
 import { keyText } from '../../domain/codec/byte-text.js';
 import { NodeError } from '../../domain/node-error.js';
 import { ELECTION_MS, ELECTION_TIMEOUT_MS } from '../../domain/timing.js';
-import { type AttemptId, nameOf } from '../../domain/txn/step.js';
+import type { AttemptId } from '../../domain/txn/step.js';
 import type { PreparedPart } from '../../domain/txn/txn-table.js';
 import type { LogHistory } from '../../ports/log-history.js';
 import type {
@@ -357,7 +357,9 @@ export const commitDueExpiries = (
   });
 };
 
-const partName = (attempt: AttemptId, group: GroupId, index: number): string => `${nameOf(attempt)}/${group}/${index}`;
+/** Other nodes compare and parse this name, so it has the format of `SnapshotHoldResponse`. */
+const partName = ({ home, term, counter }: AttemptId, group: GroupId, index: number): string =>
+  `${home}.${term}.${counter}/${group}/${index}`;
 
 const keysInDoubtOf = ({ parts }: Pin, names: ReadonlySet<string>): Set<string> => {
   const inDoubt = parts.filter(({ group, part }) => names.has(partName(part.attempt, group, part.index)));

@@ -24,7 +24,8 @@ const SHARDS = 16;
 let router: Router;
 
 /** This node leads no group, and none of its groups is blank. */
-const idle = { reads: { shared: { lastMs: 0 } },
+const idle = {
+  reads: { shared: { lastMs: 0 } },
   log: { mayLead: () => false },
   leads: () => false,
   isBlank: () => false,

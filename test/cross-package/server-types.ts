@@ -1,7 +1,7 @@
 // Assertions that the server's types keep members (workers) and hosts (machines) apart. This file is never run:
 // tsconfig.json includes it, so `npm run check` fails if one of the mistakes below starts to compile.
 import type { NodeConfig } from 'norikv-server';
-import { stopObstacles } from '../../packages/norikv-server/src/core/monitoring/stop-safety.js';
+import type { VoterCounts } from '../../packages/norikv-server/src/core/health/state/voter-counts.js';
 import { majorityTime } from '../../packages/norikv-server/src/core/time/clock-vote.js';
 import { META_GROUP } from '../../packages/norikv-server/src/domain/cluster/groups.js';
 import {
@@ -36,9 +36,10 @@ majorityTime(0, [], countHosts(members), 500);
 // @ts-expect-error Each worker would have a vote on the time.
 majorityTime(0, [], members.length, 500);
 
-stopObstacles({ nodes: [], groups: [] }, new Map(), host);
+declare const counts: VoterCounts;
+counts.lossOfStop(host);
 // @ts-expect-error A host stops with all its workers.
-stopObstacles({ nodes: [], groups: [] }, new Map(), member);
+counts.lossOfStop(member);
 
 memberIdOf(asHostId('n1'), 1);
 // @ts-expect-error A member cannot be declared a host.

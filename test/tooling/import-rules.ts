@@ -116,6 +116,8 @@ export const CORE_FOLDERS: readonly string[] = [
   // The entrance of requests.
   'service',
   'access',
+  // It observes all the others.
+  'health',
 ];
 
 /** What follows core/ in a path. Undefined outside the server's core. */

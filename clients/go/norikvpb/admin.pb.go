@@ -342,7 +342,9 @@ type StatusResponse struct {
 	// Up to a few seconds old. Absent if the cluster has always had several Raft groups.
 	Split *SplitStatus `protobuf:"bytes,23,opt,name=split,proto3" json:"split,omitempty"`
 	// Up to a few seconds old. Absent while the node starts.
-	Replication   *ReplicationStatus `protobuf:"bytes,24,opt,name=replication,proto3" json:"replication,omitempty"`
+	Replication *ReplicationStatus `protobuf:"bytes,24,opt,name=replication,proto3" json:"replication,omitempty"`
+	// What each worker knows about itself, for `norikv status --safe-to-stop`. It is JSON, in a form that may change.
+	Facts         string `protobuf:"bytes,25,opt,name=facts,proto3" json:"facts,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -545,11 +547,17 @@ func (x *StatusResponse) GetReplication() *ReplicationStatus {
 	return nil
 }
 
+func (x *StatusResponse) GetFacts() string {
+	if x != nil {
+		return x.Facts
+	}
+	return ""
+}
+
 type ReplicationStatus struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Factor uint32                 `protobuf:"varint,1,opt,name=factor,proto3" json:"factor,omitempty"`
-	// How many further nodes may fail before a Raft group loses its quorum, or -1 if one has lost it. A node knows the
-	// voters only of its own groups, so use the minimum over all nodes.
+	// How many further nodes may fail before a Raft group loses its quorum, or -1 if one has lost it.
 	FailureTolerance int32 `protobuf:"zigzag32,2,opt,name=failure_tolerance,json=failureTolerance,proto3" json:"failure_tolerance,omitempty"`
 	unknownFields    protoimpl.UnknownFields
 	sizeCache        protoimpl.SizeCache
@@ -1115,8 +1123,16 @@ type Problem struct {
 	// Unix time in milliseconds.
 	SinceMs uint64 `protobuf:"varint,3,opt,name=since_ms,json=sinceMs,proto3" json:"since_ms,omitempty"`
 	// A human-readable description and remedy. Programs should match on `code`.
-	Message       string `protobuf:"bytes,4,opt,name=message,proto3" json:"message,omitempty"`
-	Advice        string `protobuf:"bytes,5,opt,name=advice,proto3" json:"advice,omitempty"`
+	Message string `protobuf:"bytes,4,opt,name=message,proto3" json:"message,omitempty"`
+	Advice  string `protobuf:"bytes,5,opt,name=advice,proto3" json:"advice,omitempty"`
+	// Equal on all nodes, for as long as the problem lasts.
+	Id string `protobuf:"bytes,6,opt,name=id,proto3" json:"id,omitempty"`
+	// "critical", "warning", "planned" for work that ends by itself, or "notice" for advice without a fault.
+	Severity string `protobuf:"bytes,7,opt,name=severity,proto3" json:"severity,omitempty"`
+	// The ID of the problem that explains this one, and has the advice. Empty if none does.
+	Cause string `protobuf:"bytes,8,opt,name=cause,proto3" json:"cause,omitempty"`
+	// The nodes that have found it. Empty if it follows from the facts of several.
+	NodeIds       []string `protobuf:"bytes,9,rep,name=node_ids,json=nodeIds,proto3" json:"node_ids,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1184,6 +1200,34 @@ func (x *Problem) GetAdvice() string {
 		return x.Advice
 	}
 	return ""
+}
+
+func (x *Problem) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *Problem) GetSeverity() string {
+	if x != nil {
+		return x.Severity
+	}
+	return ""
+}
+
+func (x *Problem) GetCause() string {
+	if x != nil {
+		return x.Cause
+	}
+	return ""
+}
+
+func (x *Problem) GetNodeIds() []string {
+	if x != nil {
+		return x.NodeIds
+	}
+	return nil
 }
 
 type StorageStatus struct {
@@ -3075,7 +3119,7 @@ const file_norikv_v1_admin_proto_rawDesc = "" +
 	"\n" +
 	"\x15norikv/v1/admin.proto\x12\tnorikv.v1\"4\n" +
 	"\rStatusRequest\x12#\n" +
-	"\rcheck_restart\x18\x01 \x01(\bR\fcheckRestart\"\x80\b\n" +
+	"\rcheck_restart\x18\x01 \x01(\bR\fcheckRestart\"\x96\b\n" +
 	"\x0eStatusResponse\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x12\x1b\n" +
@@ -3106,7 +3150,8 @@ const file_norikv_v1_admin_proto_rawDesc = "" +
 	"encryption\x122\n" +
 	"\arestart\x18\x16 \x01(\v2\x18.norikv.v1.RestartStatusR\arestart\x12,\n" +
 	"\x05split\x18\x17 \x01(\v2\x16.norikv.v1.SplitStatusR\x05split\x12>\n" +
-	"\vreplication\x18\x18 \x01(\v2\x1c.norikv.v1.ReplicationStatusR\vreplicationB\x11\n" +
+	"\vreplication\x18\x18 \x01(\v2\x1c.norikv.v1.ReplicationStatusR\vreplication\x12\x14\n" +
+	"\x05facts\x18\x19 \x01(\tR\x05factsB\x11\n" +
 	"\x0f_last_backup_msB\t\n" +
 	"\a_worker\"X\n" +
 	"\x11ReplicationStatus\x12\x16\n" +
@@ -3149,13 +3194,17 @@ const file_norikv_v1_admin_proto_rawDesc = "" +
 	"\tsupported\x18\x02 \x01(\rR\tsupported\x12\x17\n" +
 	"\aheld_at\x18\x03 \x01(\rR\x06heldAt\x12\x17\n" +
 	"\aheld_by\x18\x04 \x03(\tR\x06heldBy\x12'\n" +
-	"\x0fconfigured_hold\x18\x05 \x01(\rR\x0econfiguredHold\"\x86\x01\n" +
+	"\x0fconfigured_hold\x18\x05 \x01(\rR\x0econfiguredHold\"\xe3\x01\n" +
 	"\aProblem\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\tR\x04code\x12\x1a\n" +
 	"\bcritical\x18\x02 \x01(\bR\bcritical\x12\x19\n" +
 	"\bsince_ms\x18\x03 \x01(\x04R\asinceMs\x12\x18\n" +
 	"\amessage\x18\x04 \x01(\tR\amessage\x12\x16\n" +
-	"\x06advice\x18\x05 \x01(\tR\x06advice\"\xee\x02\n" +
+	"\x06advice\x18\x05 \x01(\tR\x06advice\x12\x0e\n" +
+	"\x02id\x18\x06 \x01(\tR\x02id\x12\x1a\n" +
+	"\bseverity\x18\a \x01(\tR\bseverity\x12\x14\n" +
+	"\x05cause\x18\b \x01(\tR\x05cause\x12\x19\n" +
+	"\bnode_ids\x18\t \x03(\tR\anodeIds\"\xee\x02\n" +
 	"\rStorageStatus\x12%\n" +
 	"\x0ememtable_bytes\x18\x01 \x01(\x04R\rmemtableBytes\x12\x1c\n" +
 	"\tmemtables\x18\x02 \x01(\rR\tmemtables\x12\x1f\n" +

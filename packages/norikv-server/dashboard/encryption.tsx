@@ -1,6 +1,6 @@
 // Encryption at rest: a node's bytes under each key, and whether the cluster still needs its old keys.
 import { Fragment } from 'preact';
-import { describeOldKey, mergeOldKeys } from '../src/core/monitoring/old-keys.js';
+import { describeOldKey, mergeOldKeys } from '../src/core/health/old-keys.js';
 import { type EncryptionStatus, NO_KEY } from '../src/ports/encryption.js';
 import { bytes } from './format.js';
 import type { Model } from './model.js';

@@ -1,5 +1,5 @@
 // Event lists, and the Events view.
-import type { MergedEvent } from '../src/core/monitoring/merge.js';
+import type { MergedEvent } from '../src/core/health/reports/merged-events.js';
 import type { ClusterReport } from '../src/ports/monitoring.js';
 import { colorOf } from './colors.js';
 import { duration, time } from './format.js';
@@ -16,28 +16,26 @@ export const isMembershipEvent = ({ code = '' }: MergedEvent): boolean => MEMBER
 /** An entry has either the code of a problem, in upper case, or the type of the events that it counts. */
 const isProblem = (code: string): boolean => code === code.toUpperCase();
 
-const describeSpan = (
-  { code, lastMs, hasEnded }: { readonly code: string; readonly lastMs: number; readonly hasEnded: boolean },
-  { nodes }: ClusterReport,
-): string => {
+const describeSpan = ({ code = '', problemId, hasEnded }: MergedEvent, { problems }: ClusterReport): string => {
   if (!isProblem(code)) return 'Within';
-  const problems = nodes.flatMap(({ report }) => report?.problems ?? []);
-  return !hasEnded && problems.some((each) => each.code === code && each.sinceMs <= lastMs) ? 'Ongoing for' : 'Lasted';
+  return !hasEnded && problems.some(({ id }) => id === problemId) ? 'Ongoing for' : 'Lasted';
 };
 
 export const EventList = ({
   model,
   incidents,
+  what = 'events',
 }: {
   readonly model: Model;
   readonly incidents: readonly MergedEvent[];
+  readonly what?: string;
 }) => {
   const { report } = model;
   const positions = new Map(report.nodes.map(({ nodeId }, at) => [nodeId, at]));
-  if (incidents.length === 0) return <p class="dim">No events in the last hour.</p>;
+  if (incidents.length === 0) return <p class="dim">No {what} in the last hour.</p>;
   return (
     <ol class="incidents">
-      {incidents.map(({ nodeIds, id, code = '', atMs, lastMs, hasEnded = false, isBad, message }) => (
+      {incidents.map(({ nodeIds, id, code = '', atMs, lastMs, isBad, message }, at) => (
         <li key={`${nodeIds[0]} ${id}`} class={isBad ? 'bad' : ''}>
           <time>{time(atMs)}</time>
           <span class="node">
@@ -53,7 +51,7 @@ export const EventList = ({
             {(isProblem(code) || lastMs - atMs > 3000) && (
               <small>
                 {' '}
-                {describeSpan({ code, lastMs, hasEnded }, report)} {duration(Math.max(1000, lastMs - atMs))}.
+                {describeSpan(incidents[at]!, report)} {duration(Math.max(1000, lastMs - atMs))}.
               </small>
             )}
           </span>
@@ -76,7 +74,11 @@ export const Events = ({ model }: { readonly model: Model }) => {
         />{' '}
         Problems only
       </label>
-      <EventList model={model} incidents={model.incidents.filter(({ isBad }) => isBad || !onlyBad)} />
+      <EventList
+        model={model}
+        incidents={model.incidents.filter(({ isBad }) => isBad || !onlyBad)}
+        what={onlyBad ? 'problems' : 'events'}
+      />
     </section>
   );
 };

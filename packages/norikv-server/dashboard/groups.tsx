@@ -1,6 +1,6 @@
 // The Groups view: leader distribution, busy keys, elections and snapshots.
-import { leaderlessCount, rolesOf } from '../src/core/monitoring/group-summary.js';
-import { isLearner } from '../src/core/monitoring/stop-safety.js';
+import { leaderlessCount, rolesOf } from '../src/core/health/reports/group-summary.js';
+import { hasShard } from '../src/domain/cluster/shard-bounds.js';
 import { Activity } from './activity.js';
 import { colorOf } from './colors.js';
 import { EventList, isRaftEvent } from './events.js';
@@ -10,13 +10,18 @@ import { setParams, usePlace } from './place.js';
 
 /** With more groups than this, the cells are small and unlabelled. */
 const NAMED_MAX = 128;
+/** A longer name does not fit into a cell, so the legend numbers the nodes. */
+const LABEL_MAX = 7;
 
 export const Groups = ({ model }: { readonly model: Model }) => {
-  const { nodes, groups, replicationFactor } = model.report;
+  const { nodes, groups } = model.report;
   const asked = Number(usePlace().params.get('group'));
   const chosen = groups[asked] === undefined ? 0 : asked;
   const setChosen = (at: number): void => setParams({ group: String(at) }, 'replace');
   const nameOf = (position: number): string => nodes[position]?.nodeId ?? 'no node';
+  const isNumbered = nodes.some(({ nodeId }) => nodeId.length > LABEL_MAX);
+  const labelOf = (position: number): string =>
+    position < 0 ? 'none' : isNumbered ? `#${position + 1}` : nameOf(position);
   /** Only the selected cell is a tab stop. The arrow keys move the selection. */
   const onKey = ({ key, currentTarget }: KeyboardEvent): void => {
     const step = { ArrowRight: 1, ArrowDown: 1, ArrowLeft: -1, ArrowUp: -1 }[key];
@@ -37,6 +42,7 @@ export const Groups = ({ model }: { readonly model: Model }) => {
           {nodes.map(({ nodeId }, position) => (
             <li key={nodeId}>
               <i style={{ background: colorOf(position) }} />
+              {isNumbered && `${labelOf(position)} `}
               {nodeId} leads <b>{count(rolesOf(groups, position).leads)}</b>
             </li>
           ))}
@@ -53,7 +59,7 @@ export const Groups = ({ model }: { readonly model: Model }) => {
               style={{ '--node': colorOf(leader) }}
               onClick={() => setChosen(at)}
             >
-              {isNamed && nameOf(leader)}
+              {isNamed && labelOf(leader)}
             </button>
           ))}
         </div>
@@ -65,11 +71,13 @@ export const Groups = ({ model }: { readonly model: Model }) => {
             : led by <b>{nameOf(group.leader)}</b>
             {group.term > 0 && ` in term ${count(group.term)}`}; replicas on{' '}
             {group.replicas
-              .map((at) => nameOf(at) + (isLearner(nodes[at]?.report, group.firstShard) ? ' (receiving)' : ''))
+              .map(
+                (at) =>
+                  nameOf(at) +
+                  (hasShard(nodes[at]?.report?.votingShards ?? [0], group.firstShard) ? '' : ' (receiving)'),
+              )
               .join(', ') || 'no node'}
-            {group.replicas.filter((at) => nodes[at]?.state === 'alive').length <
-              Math.min(replicationFactor, nodes.length) && <span class="bad"> (under-replicated)</span>}
-            .
+            {group.isUnderReplicated && <span class="bad"> (under-replicated)</span>}.
           </p>
         )}
       </section>

@@ -1,22 +1,23 @@
 // The health banner: the overall status, then each problem with its start time and advice.
-import { isStarting, summarize } from '../src/core/monitoring/cluster-summary.js';
-import { groupProblems, type ProblemGroup } from '../src/core/monitoring/merge.js';
+import { summarize } from '../src/core/health/reports/cluster-summary.js';
+import type { Problem } from '../src/ports/monitoring.js';
 import { duration, time } from './format.js';
 import type { Model } from './model.js';
 import { lacksBackup } from './operations.js';
 
-const Entry = ({ problem, nowMs }: { readonly problem: ProblemGroup; readonly nowMs: number }) => {
-  const { isCritical, sinceMs, message, advice, nodeIds, otherMessages } = problem;
+/** @param alike the problems of one kind on several nodes, the most severe first */
+const Entry = ({ alike, nowMs }: { readonly alike: readonly Problem[]; readonly nowMs: number }) => {
+  const [{ isCritical, sinceMs, message, advice }, ...others] = alike as [Problem, ...Problem[]];
   return (
     <li class={isCritical ? 'critical' : ''}>
       <strong>{message}</strong>
-      {otherMessages.length > 0 && (
+      {others.length > 0 && (
         <details>
           <summary>
-            {otherMessages.length} more of this kind{nodeIds.length > 1 && `, from ${nodeIds.join(', ')}`}
+            {others.length} more of this kind, on {others.flatMap(({ nodeIds }) => nodeIds).join(', ')}
           </summary>
-          {otherMessages.map((other) => (
-            <p key={other}>{other}</p>
+          {others.map((other) => (
+            <p key={other.id}>{other.message}</p>
           ))}
         </details>
       )}
@@ -33,11 +34,12 @@ export const HealthBanner = ({ model, isShort }: { readonly model: Model; readon
   const { mood, headline, service } = isLive
     ? summarize(report)
     : { mood: 'warn', headline: 'No current data', service: `The page shows the cluster as of ${time(report.atMs)}.` };
-  const problems = groupProblems(report.nodes.map(({ nodeId, report: own }) => [nodeId, own?.problems ?? []]));
+  // An ID ends with the node that has the problem.
+  const problems = [...Map.groupBy(report.problems, ({ id }) => id.replace(/@[^@]*$/, ''))];
   const starting = report.nodes.flatMap(({ nodeId, report: own }) =>
     own === undefined || own.reasons.length === 0
       ? []
-      : [`${nodeId}: ${isStarting(own) ? 'The node is starting' : own.reasons.join('; ')}`],
+      : [`${nodeId}: ${own.isCatchingUp ? 'The node is starting or catching up' : own.reasons.join('; ')}`],
   );
   return (
     <section class={`verdict ${mood}`} aria-label="Cluster health">
@@ -48,13 +50,13 @@ export const HealthBanner = ({ model, isShort }: { readonly model: Model; readon
       </p>
       {isShort && problems.length > 0 ? (
         <p>
-          {problems[0]!.message}{' '}
+          {report.problems[0]!.message}{' '}
           <a href="#overview">{problems.length > 1 ? `All ${problems.length} problems` : 'Details'}</a>
         </p>
       ) : (
         <ol>
-          {problems.map((problem) => (
-            <Entry key={problem.key} problem={problem} nowMs={report.atMs} />
+          {problems.map(([key, alike]) => (
+            <Entry key={key} alike={alike} nowMs={report.atMs} />
           ))}
         </ol>
       )}

@@ -1,10 +1,11 @@
 // The page's state: the latest report, plus the samples and events accumulated from earlier frames.
-import { type MergedEvent, MergedEvents } from '../src/core/monitoring/merge.js';
+import { type MergedEvent, MergedEvents } from '../src/core/health/reports/merged-events.js';
 import type { ClusterFrame, ClusterReport, Sample } from '../src/ports/monitoring.js';
 import { SAMPLE_FIELDS } from '../src/ports/monitoring.js';
 
 export interface Model {
   readonly report: ClusterReport;
+  readonly user: ClusterFrame['user'];
   /** False once the connection is lost: the report is then out of date. */
   readonly isLive: boolean;
   /** By node, oldest first. */
@@ -28,9 +29,11 @@ interface Samples {
 
 const samplesOf = new Map<string, Samples>();
 const incidents = new MergedEvents();
+let signedIn: ClusterFrame['user'];
 
 /** Merges a frame into the state and returns the new model. */
-export const take = ({ report, isWhole }: ClusterFrame): Model => {
+export const take = ({ report, isWhole, user = signedIn }: ClusterFrame): Model => {
+  signedIn = user;
   if (isWhole) samplesOf.clear();
   for (const { nodeId, report: own } of report.nodes) {
     if (own === undefined) continue;
@@ -47,10 +50,13 @@ export const take = ({ report, isWhole }: ClusterFrame): Model => {
   }
   const samples = [...samplesOf].map(([nodeId, { coarse, fine }]): [string, Sample[]] => {
     const fineMs = fine[0]?.atMs ?? Number.POSITIVE_INFINITY;
-    return [nodeId, [...coarse.filter(({ atMs }) => atMs < fineMs), ...fine]];
+    // A sample covers the time before it, so the next coarse one has the seconds before the first fine one.
+    const joinMs = coarse.find(({ atMs }) => atMs >= fineMs)?.atMs ?? fineMs - 1;
+    return [nodeId, [...coarse.filter(({ atMs }) => atMs <= joinMs), ...fine.filter(({ atMs }) => atMs > joinMs)]];
   });
   return {
     report,
+    user,
     isLive: true,
     samples: new Map(samples),
     incidents: incidents.take(report, isWhole, report.atMs - KEPT_MS),

@@ -1,5 +1,5 @@
 // The Nodes view: resource usage, security, problems, gossip state and membership events.
-import { rolesOf } from '../src/core/monitoring/group-summary.js';
+import { rolesOf } from '../src/core/health/reports/group-summary.js';
 import type { ClusterNode, ClusterWorker, Problem } from '../src/ports/monitoring.js';
 import { colorOf } from './colors.js';
 import { EventList, isMembershipEvent } from './events.js';

@@ -1,7 +1,10 @@
 // Derives the operational state from the nodes' reports: backups, security, feature level and safety of a stop. Nodes
 // that are down or starting omit parts of it, and what is missing never counts as good.
-import { isOverdue } from '../src/core/monitoring/backup-checks.js';
-import type { ClusterNode, ClusterReport, ReportedModes } from '../src/ports/monitoring.js';
+
+import { describeTolerance } from '../src/core/health/reports/group-summary.js';
+import { isOverdue } from '../src/ports/backup-status.js';
+import type { ReportedModes } from '../src/ports/health.js';
+import type { ClusterNode, ClusterReport } from '../src/ports/monitoring.js';
 import { duration, plural } from './format.js';
 
 export interface Indicator {
@@ -77,11 +80,13 @@ export const securityMode = (nodes: Nodes, setting: keyof ReportedModes): Indica
   return without(missing, { value: 'mixed', note, mood: 'warn' });
 };
 
-export const replicas = ({ nodes, groups, replicationFactor }: ClusterReport): Indicator => {
+export const replicas = ({ nodes, groups, replicationFactor, failureTolerance = 0 }: ClusterReport): Indicator => {
   const pending = new Set(nodes.flatMap(({ report }) => report?.replication?.pendingGroups ?? [])).size;
   if (groups.length === 0) return UNKNOWN;
   const value = String(replicationFactor);
-  if (pending > 0) return { value, note: `Changing in ${pending} of ${plural(groups.length, 'group')}`, mood: 'warn' };
+  const survived = `the cluster ${describeTolerance(failureTolerance)} so far`;
+  if (pending > 0)
+    return { value, note: `Changing in ${pending} of ${plural(groups.length, 'group')}; ${survived}`, mood: 'warn' };
   return {
     value,
     note: nodes.length < replicationFactor ? `The cluster has only ${plural(nodes.length, 'node')}` : undefined,

@@ -11,7 +11,7 @@ import { NODE_FILES } from '../adapters/credentials/file-names.js';
 import { parseCertificates } from '../adapters/credentials/pem.js';
 import { nodeIdsOf, readRequired } from '../adapters/pki/ca-directory.js';
 import { DAY_MS } from '../adapters/pki/certificates.js';
-import { expiryNoticeMs } from '../core/monitoring/security-checks.js';
+import { expiryNoticeMs } from '../core/health/checks/state-checks.js';
 import { CredentialsError } from '../ports/credentials.js';
 import { silentLogger } from '../ports/logger.js';
 import { CommandFailure } from './failure.js';

@@ -1,22 +1,20 @@
-// norikv status --safe-to-stop: gathers the state of all members for the rule in stop-safety.ts.
+// norikv status --safe-to-stop: gathers the facts of all members, and counts the voters that would remain.
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { ClusterView, StatusResponse } from 'norikv-protocol';
 import { REPORT_INTERVAL_MS, SILENT_MS } from '../adapters/workers/messages.js';
-import { withNodeId } from '../core/monitoring/merge.js';
-import { cannotRestart } from '../core/monitoring/restart-checks.js';
-import {
-  type MemberStatus,
-  type MemberStatuses,
-  reportedRestartObstacles,
-  stopObstacles,
-} from '../core/monitoring/stop-safety.js';
+import { textOf } from '../core/health/reports/problem-texts.js';
+import { restartObstacles, stopObstacles } from '../core/health/reports/stop-obstacles.js';
+import type { Placement } from '../core/health/state/cluster-facts.js';
+import { VoterCounts } from '../core/health/state/voter-counts.js';
 import { REPLICATION_FACTOR } from '../domain/cluster/groups.js';
-import { asHostId, distinctHosts, hostOf, memberIdOf } from '../domain/cluster/hosts.js';
+import { asHostId, distinctHosts, hostOf } from '../domain/cluster/hosts.js';
 import { asSentence } from '../domain/punctuation.js';
+import type { MemberFacts } from '../ports/health.js';
 import { callAdmin, readView, replicasByShard } from './admin.js';
 import { isCredentialFailure } from './connection.js';
 import { CommandFailure, usageFailure } from './failure.js';
+import { factsIn } from './node-facts.js';
 import type { SessionOptions } from './session.js';
 import { upgradeObstacle } from './upgrade-obstacle.js';
 
@@ -27,48 +25,42 @@ const SURVEY_VALID_MS = 1_000;
 const RESTART_ADVICE = 'For a restart without this upgrade, use the norikv command of the release that the node runs.';
 const SKIP_ADVICE = 'Correct that first. Add --skip-restart-check only if the node will not start like this again.';
 
-/** {@link stopObstacles} for the view that clients receive. */
-export const obstaclesToStop = (view: ClusterView, statuses: MemberStatuses, nodeId: string): string[] => {
-  const groups = replicasByShard(view).map((replicas, firstShard) => ({ shards: 1, firstShard, replicas }));
-  return stopObstacles({ nodes: view.nodes, groups }, statuses, asHostId(nodeId));
-};
+/** A member runs if it has responded, whatever gossip says. */
+const placementOf = (view: ClusterView, { reports, responses }: Survey): Placement => ({
+  nodes: view.nodes.map((node) => ({ ...node, state: reports.has(node.nodeId) ? 'alive' : 'dead' })),
+  groups: replicasByShard(view).map((replicas, firstShard) => ({ shards: 1, firstShard, replicas })),
+  factor: Math.max(REPLICATION_FACTOR, ...responses.map(({ replication }) => replication?.factor ?? 0)),
+  reports,
+});
 
 interface Survey {
-  readonly statuses: Map<string, MemberStatus | undefined>;
+  readonly reports: Map<string, MemberFacts>;
   readonly responding: string[];
   readonly responses: StatusResponse[];
   /** One responding endpoint for each node. */
   readonly endpointOf: Map<string, string>;
   /** The refusals of credentials. */
   readonly causes: string[];
-  /** The failure tolerance that each node reports, with five replicas. */
-  readonly tolerances: number[];
 }
 
 const survey = async (session: SessionOptions, view: ClusterView, endpoints: readonly string[]): Promise<Survey> => {
   const { timeoutMs } = session;
   const found: Survey = {
-    statuses: new Map(),
+    reports: new Map(),
     responding: [],
     responses: [],
     endpointOf: new Map(),
     causes: [],
-    tolerances: [],
   };
   const call = async (endpoint: string): Promise<void> => {
     try {
       const status = await callAdmin(session, endpoint, (admin) => admin.status({}, { timeoutMs }));
       // Another process may have taken over a member's address.
       if (Buffer.compare(status.clusterId, view.clusterId) !== 0) return;
-      const { nodeId: host, workers, problems, unlinkedMembers, replication } = status;
-      if (replication && replication.factor > REPLICATION_FACTOR) found.tolerances.push(replication.failureTolerance);
       found.responding.push(endpoint);
       found.responses.push(status);
-      found.endpointOf.set(host, endpoint);
-      for (const { number, ready } of workers.length > 0 ? workers : [{ number: 0, ready: status.ready }]) {
-        const votingShards = status.votingShards.find(({ worker }) => worker === number)?.bounds;
-        found.statuses.set(memberIdOf(asHostId(host), number), { ready, problems, votingShards, unlinkedMembers });
-      }
+      found.endpointOf.set(status.nodeId, endpoint);
+      for (const [id, facts] of factsIn(status)) found.reports.set(id, facts);
     } catch (error) {
       if (!(error instanceof CommandFailure)) throw error;
       if (isCredentialFailure(error)) found.causes.push(`${endpoint}: ${asSentence(error.message)}`);
@@ -100,9 +92,11 @@ export const checkSafeToStop = async (
   const first = await checkQuorums(session, nodeId);
   const obstacle = mayUpgrade ? upgradeObstacle(first.view.nodes, first.found.responses, nodeId) : undefined;
   if (obstacle !== undefined) return { reasons: [obstacle, RESTART_ADVICE], unchecked: [] };
-  const { tolerances } = first.found;
+  const placement = placementOf(first.view, first.found);
   const verdict = await verdictAfter(first, session, nodeId, checksRestart);
-  return tolerances.length === 0 ? verdict : { ...verdict, failureTolerance: Math.min(...tolerances) };
+  return placement.factor > REPLICATION_FACTOR
+    ? { ...verdict, failureTolerance: new VoterCounts(placement).failureTolerance }
+    : verdict;
 };
 
 const verdictAfter = async (
@@ -113,7 +107,7 @@ const verdictAfter = async (
 ): Promise<StopVerdict> => {
   if (!checksRestart) return { reasons: first.reasons, unchecked: [] };
   if (first.reasons.length > 0) {
-    const reported = reportedRestartObstacles(first.found.statuses, asHostId(nodeId));
+    const reported = restartObstacles(placementOf(first.view, first.found), asHostId(nodeId));
     return { reasons: [...reported, ...first.reasons], unchecked: [] };
   }
   const startMs = performance.now();
@@ -137,7 +131,10 @@ const checkQuorums = async (session: SessionOptions, nodeId: string): Promise<Qu
   const startMs = performance.now();
   const endpoints = [...new Set([...session.endpoints, ...view.stores.map(({ address }) => address)])];
   const first = await survey(session, view, endpoints);
-  const obstaclesOf = ({ statuses }: Survey): string[] => obstaclesToStop(view, statuses, nodeId);
+  const obstaclesOf = (found: Survey): string[] => {
+    const placement = placementOf(view, found);
+    return stopObstacles(placement, new VoterCounts(placement), asHostId(nodeId));
+  };
   let obstacles = obstaclesOf(first);
   if (obstacles.length === 0 && first.responding.length < endpoints.length && ids.length < view.nodes.length) {
     // The silent address may be that of a frozen worker, which its node still reported as ready.
@@ -174,7 +171,9 @@ const checkRestart = async (
         unchecked: ['Its next start is not checked, because it is embedded.'],
       };
     }
-    const reasons = restart.obstacles.map((why) => withNodeId(cannotRestart(why), nodeId));
+    const reasons = restart.obstacles.map(
+      (detail) => textOf({ kind: 'restartBlocked', cause: 'config', detail }, nodeId)[0],
+    );
     return { reasons: reasons.length === 0 ? [] : [...reasons, SKIP_ADVICE], unchecked: restart.unchecked };
   } catch (error) {
     if (!(error instanceof CommandFailure)) throw error;

@@ -2,16 +2,17 @@
 import { Command, Option } from 'commander';
 import type { FeatureLevelStatus, StatusResponse, WorkerStatus } from 'norikv-protocol';
 import { trimmed } from '../config/text.js';
-import { isInFuture } from '../core/monitoring/backup-checks.js';
-import { describeTolerance } from '../core/monitoring/group-summary.js';
-import { isProgress, mergeProblems } from '../core/monitoring/merge.js';
-import { describeOldKey, mergeOldKeys } from '../core/monitoring/old-keys.js';
+import { describeOldKey, mergeOldKeys } from '../core/health/old-keys.js';
+import { combineProblems, withoutConsequences } from '../core/health/reports/combined-problems.js';
+import { describeTolerance } from '../core/health/reports/group-summary.js';
 import { distinctHosts, hostOf } from '../domain/cluster/hosts.js';
 import { toHex } from '../domain/codec/hex.js';
+import { isInFuture } from '../ports/backup-status.js';
 import { NO_KEY } from '../ports/encryption.js';
 import type { Problem } from '../ports/monitoring.js';
 import { callAdmin, readView } from './admin.js';
 import { CommandFailure, usageFailure } from './failure.js';
+import { problemsIn } from './node-facts.js';
 import { formatTable, writeError, writeJson, writeOut } from './output.js';
 import { checkSafeToStop } from './safe-to-stop.js';
 import { type SessionOptions, sessionOptions } from './session.js';
@@ -135,24 +136,26 @@ export const queryCluster = async (session: SessionOptions, known?: NodeResult[]
 const statusesOf = (results: readonly NodeResult[]): StatusResponse[] =>
   results.flatMap((result) => ('status' in result ? [result.status] : []));
 
+/** The first one speaks for the cluster. A node that is not ready may be the one that is cut off. */
+const byStanding = (results: readonly NodeResult[]): StatusResponse[] =>
+  statusesOf(results).sort(
+    (a, b) =>
+      Number(b.ready) - Number(a.ready) ||
+      (a.replication?.failureTolerance ?? 0) - (b.replication?.failureTolerance ?? 0),
+  );
+
 /** The problems of all nodes, critical ones first. */
-const problemsOf = (results: readonly NodeResult[]): Problem[] => {
-  const statuses = statusesOf(results);
-  const found = statuses.map(({ nodeId, problems }): [string, Problem[]] => [
-    nodeId,
-    problems.map((problem) => ({ ...problem, isCritical: problem.critical, sinceMs: Number(problem.sinceMs) })),
-  ]);
-  return mergeProblems(found);
-};
+const problemsOf = (results: readonly NodeResult[]): Problem[] =>
+  withoutConsequences(combineProblems(byStanding(results).map(problemsIn)));
+
+const LABELS = { critical: 'CRITICAL', warning: 'WARNING', planned: 'IN PROGRESS', notice: 'NOTICE' } as const;
 
 const problemsText = (results: readonly NodeResult[]): string =>
   problemsOf(results)
-    .map((problem) => {
-      const { isCritical, sinceMs, message, advice } = problem;
-      const kind = isCritical ? 'CRITICAL' : isProgress(problem) ? 'IN PROGRESS' : 'WARNING';
+    .map(({ severity, sinceMs, message, advice }) => {
       const since = new Date(sinceMs).toLocaleTimeString('en-GB');
       const lasted = formatDuration(Math.max(0, Date.now() - sinceMs));
-      return `\n${kind}, since ${since} (${lasted}): ${message}\n${advice && `  ${advice}\n`}`;
+      return `\n${LABELS[severity]}, since ${since} (${lasted}): ${message}\n${advice && `  ${advice}\n`}`;
     })
     .join('');
 
@@ -164,12 +167,11 @@ const oldKeysText = (results: readonly NodeResult[]): string => {
     .join('');
 };
 
-/** Only a group's replicas know which of them vote, so this needs the results of all nodes. */
 const toleranceText = (results: readonly NodeResult[]): string => {
-  const summaries = statusesOf(results).flatMap(({ replication }) => replication ?? []);
-  if (summaries.length === 0) return '';
-  const tolerance = describeTolerance(Math.min(...summaries.map(({ failureTolerance }) => failureTolerance)));
-  return `\nThe cluster has replication factor ${summaries[0]!.factor}, and ${tolerance}.\n`;
+  const summary = byStanding(results)[0]?.replication;
+  return summary
+    ? `\nThe cluster has replication factor ${summary.factor}, and ${describeTolerance(summary.failureTolerance)}.\n`
+    : '';
 };
 
 const hasKeys = ({ encryption }: StatusResponse): boolean => (encryption?.keys.length ?? 0) > 0;
@@ -327,6 +329,7 @@ const resultObject = (result: NodeResult): Record<string, unknown> => {
   if ('code' in result) return { ...result };
   const {
     $typeName: _,
+    facts: _facts,
     clusterId,
     storage,
     log,

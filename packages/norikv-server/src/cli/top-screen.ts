@@ -1,7 +1,7 @@
 // Renders the screen of `norikv top`.
-import { summarize } from '../core/monitoring/cluster-summary.js';
-import { rolesOf } from '../core/monitoring/group-summary.js';
-import type { MergedEvent } from '../core/monitoring/merge.js';
+import { summarize } from '../core/health/reports/cluster-summary.js';
+import { rolesOf } from '../core/health/reports/group-summary.js';
+import type { MergedEvent } from '../core/health/reports/merged-events.js';
 import type { ClusterNode, ClusterReport } from '../ports/monitoring.js';
 import { formatTable, singleLine } from './output.js';
 import { formatBytes, formatDuration } from './units.js';
@@ -89,7 +89,7 @@ export const topScreen = (report: ClusterReport, incidents: readonly MergedEvent
         isCritical ? RED : YELLOW,
       ),
     );
-    lines.push(cut(`  ${advice}`));
+    if (advice !== '') lines.push(cut(`  ${advice}`));
   }
   if (problems.length > 0) lines.push('');
   for (const { atMs, nodeIds, message } of incidents)

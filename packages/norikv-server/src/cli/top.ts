@@ -1,6 +1,6 @@
 // norikv top: a live terminal view of the cluster, from the same reports as the dashboard.
 import { Command } from 'commander';
-import { MergedEvents } from '../core/monitoring/merge.js';
+import { MergedEvents } from '../core/health/reports/merged-events.js';
 import { SAMPLE_MS_MAX } from '../ports/activity.js';
 import { callAnyEndpoint, viewOf } from './admin.js';
 import { parseInteger } from './arguments.js';

@@ -65,6 +65,22 @@ const display = (bytes: Uint8Array, escaped: RegExp, isAlwaysQuoted = false): st
 /** A key on one line. Invisible characters are escaped too, and a space at either end causes quotes. */
 export const displayKey = (key: Uint8Array): string => display(key, ESCAPED_IN_KEY, key[0] === 32 || key.at(-1) === 32);
 
+const ESCAPE = /\\(x[\da-f]{2}|u[\da-f]{4}|U00(?:0[\da-f]|10)[\da-f]{4}|.)/su;
+const LETTERS: Readonly<Record<string, string>> = { t: '\t', n: '\n', r: '\r' };
+
+/** The inverse of {@link displayKey}. The closing quote may be missing, as in the beginning of a key. */
+export const displayedKey = (text: string): Uint8Array => {
+  const encode = (part: string): number[] => [...new TextEncoder().encode(part)];
+  const body = /^\$'((?:\\.|[^'\\])*)'?$/su.exec(text)?.[1];
+  if (body === undefined) return Uint8Array.from(encode(text));
+  const bytesOf = (part: string, at: number): number[] => {
+    if (at % 2 === 0 || part.length < 3) return encode(at % 2 === 0 ? part : (LETTERS[part] ?? part));
+    const code = Number.parseInt(part.slice(1), 16);
+    return part[0] === 'x' ? [code] : encode(String.fromCodePoint(code));
+  };
+  return Uint8Array.from(body.split(ESCAPE).flatMap(bytesOf));
+};
+
 /** A value on one line. */
 export const displayLine = (value: Uint8Array): string => display(value, ESCAPED_IN_LINE);
 

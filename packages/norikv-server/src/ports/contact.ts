@@ -1,4 +1,4 @@
-// What a node observes of its contact with peers and leaders (core/monitoring/contact-monitor.ts).
+// What a node observes of its contact with peers and leaders (core/cluster/contact-monitor.ts).
 import type { GroupConfig } from '../domain/cluster/group-config.js';
 import type { MemberId } from '../domain/cluster/hosts.js';
 

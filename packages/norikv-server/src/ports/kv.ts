@@ -15,6 +15,7 @@ import type { CheckEvent, CheckRequest } from './check.js';
 import type { CompactEvent, CompactRequest } from './compaction.js';
 import type { EncryptionStatus } from './encryption.js';
 import type { FeatureLevelStatus } from './feature-gate.js';
+import type { MemberFacts } from './health.js';
 import type { ClusterMember, Problem, ReplicationSummary, SplitStatus } from './monitoring.js';
 import type { StorageStats } from './storage.js';
 import type { TopologyChange, TopologyStatus } from './topology.js';
@@ -146,10 +147,7 @@ export interface NodeStatus {
   readonly reasons: readonly string[];
   /** The problems of the node and its cluster, most severe first. */
   readonly problems: readonly Problem[];
-  /** See `NodeReport.votingShards`. */
-  readonly votingShards?: readonly number[] | undefined;
-  /** See `NodeReport.unlinkedMembers`. */
-  readonly unlinkedMembers?: readonly MemberId[] | undefined;
+  readonly facts: MemberFacts;
   readonly clusterId: Uint8Array;
   readonly shardCount: number;
   /** Shards in the groups that `activeGroups` counts. A counted shard may itself hold no key. */

@@ -2,30 +2,33 @@
 // JSON or MessagePack, so the property names are part of the wire format. No property may be null.
 
 import type { RequestMix } from '../domain/cluster/request-mix.js';
+import type { BackupStatus } from './backup-status.js';
 import type { EncryptionStatus } from './encryption.js';
+import type { MemberFacts } from './health.js';
 import type { IntegrityStatus } from './integrity.js';
 import type { StorageStats } from './storage.js';
 
-/**
- * A health problem of a node or its cluster. In `message` and `advice`, the words "this node" stand for the reporting
- * node. They are part of the wire format: readers of every version substitute the node's ID in cluster-wide lists.
- */
+/** `planned` is work that ends by itself, and `notice` is advice to a cluster without a fault. */
+export type Severity = 'notice' | 'planned' | 'warning' | 'critical';
+
+/** A health problem of a node or its cluster. */
 export interface Problem {
+  /** Equal on all nodes, for as long as the problem lasts. */
+  readonly id: string;
   /** Stable across versions, unlike the message. */
   readonly code: string;
-  /** True: something is unavailable. False: a warning. */
+  readonly severity: Severity;
+  /** Something is unavailable. */
   readonly isCritical: boolean;
   /** When the problem began, in milliseconds since the epoch. */
   readonly sinceMs: number;
   readonly message: string;
-  /** What the operator should do. Empty for planned work. */
+  /** What the operator should do. Empty if nothing, or if the cause says it. */
   readonly advice: string;
-  /** Tells apart the problems of one code. */
-  readonly subject?: string;
-  /** Replaces `message` in the history, if `message` has a count that keeps changing. */
-  readonly summary?: string | undefined;
-  /** The nodes whose absence the problem reports or blames, if any. */
-  readonly awayNodes?: readonly string[] | undefined;
+  /** The nodes that have found it. Empty if it follows from the facts of several. */
+  readonly nodeIds: readonly string[];
+  /** The ID of the problem that explains this one. */
+  readonly cause?: string | undefined;
 }
 
 /** The columns of a history row. Rates are per second, and times are in milliseconds. */
@@ -83,28 +86,13 @@ export interface HistoryEntry {
   readonly id: number;
   /** The event type or the problem code. */
   readonly code?: string;
+  readonly problemId?: string;
   readonly atMs: number;
   readonly lastMs: number;
   /** Set once a problem is no longer reported. */
   readonly hasEnded?: boolean;
   readonly isBad: boolean;
   readonly message: string;
-}
-
-/** A node's `tls` and `auth` settings. */
-export interface ReportedModes {
-  readonly tls: string;
-  readonly auth: string;
-}
-
-/** What a node knows about the cluster's last backup. */
-export interface BackupStatus {
-  /** The time of its cut. Undefined before the first backup. */
-  readonly timeMs: number | undefined;
-  /** Before the first backup, the age of the node's data directory. Undefined if `timeMs` is in the future. */
-  readonly ageMs: number | undefined;
-  /** The setting `max-backup-age-s`. 0: a backup is never overdue. */
-  readonly maxAgeMs: number;
 }
 
 /** When a node's certificates expire, in milliseconds since the epoch. */
@@ -165,22 +153,13 @@ export interface ReplicationReport extends ReplicationSummary {
 }
 
 /** A node's report on itself. */
-export interface NodeReport {
+export interface NodeReport extends MemberFacts {
   /** The current time on the node's clock. */
   readonly atMs: number;
-  readonly uptimeMs: number;
-  readonly ready: boolean;
   readonly reasons: readonly string[];
   readonly problems: readonly Problem[];
   readonly storage: StorageStats;
   readonly log: { readonly segments: number; readonly bytes: number };
-  /**
-   * The shards in whose groups the member votes, as ascending pairs of a range's first shard and the shard after its
-   * last.
-   */
-  readonly votingShards?: readonly number[] | undefined;
-  /** The members to which this one has no working link at this moment. */
-  readonly unlinkedMembers?: readonly string[] | undefined;
   /** The gossip state of each other member, by node ID. */
   readonly sees: Readonly<Record<string, string>>;
   /** The most written shards. */
@@ -189,8 +168,6 @@ export interface NodeReport {
   /** Rows of {@link SAMPLE_FIELDS} from the requested part of the last hour. */
   readonly history: readonly (readonly number[])[];
   readonly incidents: readonly HistoryEntry[];
-  /** Absent if both are `off`. */
-  readonly security?: ReportedModes;
   readonly integrity?: IntegrityStatus;
   readonly backup?: BackupStatus | undefined;
   /** Absent with `tls=off`. */
@@ -247,6 +224,7 @@ export interface ClusterGroup {
   readonly leader: number;
   readonly term: number;
   readonly replicas: readonly number[];
+  readonly isUnderReplicated: boolean;
 }
 
 /** The whole cluster as one node sees it. */
@@ -257,6 +235,10 @@ export interface ClusterReport {
   readonly clusterId: string;
   readonly epoch: number;
   readonly replicationFactor: number;
+  /** See {@link ReplicationSummary}. Absent from a node of 0.8.0. */
+  readonly failureTolerance?: number;
+  /** The reporting node has just started, and may take running nodes for unreachable. */
+  readonly isStarting: boolean;
   readonly nodes: readonly ClusterNode[];
   readonly groups: readonly ClusterGroup[];
   readonly problems: readonly Problem[];
@@ -268,6 +250,8 @@ export interface ClusterFrame {
   /** True: the report covers the last hour. False: only what is new since the previous frame. */
   readonly isWhole: boolean;
   readonly report: ClusterReport;
+  /** In a whole frame: who has signed in, and the prefixes that it may read, unless it may read all keys. */
+  readonly user?: { readonly name: string; readonly prefixes?: readonly string[] };
 }
 
 export interface ClusterWatch {

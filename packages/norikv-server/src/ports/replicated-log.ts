@@ -132,8 +132,6 @@ export interface PeerLag {
   readonly isStalled: boolean;
   /** At its present rate, it needs over three seconds to catch up. Default: false. */
   readonly isLate?: boolean;
-  /** The number of groups with too few voters in which its replica is not a voter yet. Default: 0. */
-  readonly missingVoters?: number;
   /** This node has no connection to it. Default: it has one. */
   readonly isDisconnected?: boolean;
 }

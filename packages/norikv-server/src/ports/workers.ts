@@ -1,4 +1,5 @@
 // What the workers of one node know about each other (domain/cluster/hosts.ts).
+import type { MemberFacts } from './health.js';
 import type { NodeReport, ReplicationSummary } from './monitoring.js';
 
 /** Which workers the cluster has or would admit, according to the main worker. */
@@ -15,10 +16,8 @@ export interface WorkerAdmission {
 
 /** The part of a `NodeStatus` that differs between workers. */
 export interface WorkerStatus
-  extends Pick<
-    NodeReport,
-    'uptimeMs' | 'ready' | 'reasons' | 'problems' | 'storage' | 'log' | 'votingShards' | 'unlinkedMembers'
-  > {
+  extends Pick<NodeReport, 'uptimeMs' | 'ready' | 'reasons' | 'problems' | 'storage' | 'log'> {
+  readonly facts: MemberFacts;
   readonly encryption?: NodeReport['encryption'];
   readonly replication?: ReplicationSummary | undefined;
   readonly activeShards: number;

@@ -7,7 +7,7 @@ import { parseAddress } from '../config/address.js';
 import type { LoadedConfig } from '../config/load.js';
 import { machineMemory } from '../config/machine-memory.js';
 import { workerConfig } from '../config/workers.js';
-import { isWorkerReady } from '../core/monitoring/host-status.js';
+import { isWorkerReady } from '../core/health/reports/host-status.js';
 import { CommandFailure, EXIT, type ExitCode } from '../domain/command-failure.js';
 import type { Logger } from '../ports/logger.js';
 import type { RestartCheck } from '../ports/restart-check.js';

@@ -4,16 +4,14 @@ import { LastBackup } from '../core/backup/last-backup.js';
 import { ReplicaReader } from '../core/backup/replica-reader.js';
 import { ReplicaReservations } from '../core/backup/replica-reservations.js';
 import type { CutCoordinator } from '../core/cut/cut-coordinator.js';
-import { PeerPoller } from '../core/monitoring/peer-poller.js';
 import { META_GROUP } from '../domain/cluster/groups.js';
-import type { BackupStatus } from '../ports/monitoring.js';
+import type { BackupStatus } from '../ports/backup-status.js';
 import { PEER_METHOD } from '../ports/peer-calls.js';
 import type { JoinedNode } from './node-context.js';
 import type { Served } from './subsystems.js';
 
 /** The default of `maxBackupAgeMs`: a daily backup may take two hours. */
 const MAX_BACKUP_AGE_MS = 26 * 3_600_000;
-const POLL_INTERVAL_MS = 60_000;
 
 /** Opens the node's backup service, and serves the backup calls of other nodes. */
 export const serveBackups = async (
@@ -46,20 +44,19 @@ export const serveBackups = async (
     relay: (nodeId) => relayedMember(cluster.calls, nodeId),
   });
   cluster.serve(PEER_METHOD.backupRelay, serveRelay(service.local));
-  // Learns of backups that completed before this node joined, or while it was unreachable.
-  const poller = new PeerPoller(clock, POLL_INTERVAL_MS, (_nodeId, report) => {
-    if (report?.backup?.timeMs !== undefined) lastBackup.merge(report.backup.timeMs);
-  });
   const maxAgeMs = config.maxBackupAgeMs ?? MAX_BACKUP_AGE_MS;
   const backup = (): BackupStatus => ({ timeMs: lastBackup.timeMs, ageMs: lastBackup.ageMs, maxAgeMs });
   return {
     part: { lastBackup },
     sample: () => {
       lastBackup.sample();
-      poller.poll(cluster.calls);
+      // Learns of backups that completed before this node joined, or while it was unreachable.
+      for (const { lastBackupMs } of node.health.peers.current().values())
+        if (lastBackupMs) lastBackup.merge(lastBackupMs);
       return { backup: backup() };
     },
     status: () => ({ lastBackupMs: lastBackup.timeMs }),
+    facts: () => ({ lastBackupMs: lastBackup.timeMs }),
     report: () => ({ backup: backup() }),
     close: {
       background: () => {

@@ -2,8 +2,8 @@
 import type { NodeTransport } from '../adapters/peer/peer-transport.js';
 import { protobufCaller, protobufHandler } from '../adapters/peer/protobuf-call.js';
 import { relayCaller } from '../adapters/peer/watch-relay.js';
+import type { ContactMonitor } from '../core/cluster/contact-monitor.js';
 import { LinkMonitor, type LinkMonitorDependencies } from '../core/cluster/link-monitor.js';
-import type { ContactMonitor } from '../core/monitoring/contact-monitor.js';
 import { PeerRoutes } from '../core/watch/peer-routes.js';
 import { PEER_CALLS } from '../domain/peer-calls/call-table.js';
 import type { Probes } from '../ports/leader-fitness.js';

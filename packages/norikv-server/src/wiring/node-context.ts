@@ -18,7 +18,7 @@ import { InitRequests } from '../core/cluster/init-requests.js';
 import { QuorumSignal } from '../core/cluster/quorum-signal.js';
 import { RateShares } from '../core/cluster/rate-shares.js';
 import { RequestForwarder } from '../core/forwarding/request-forwarder.js';
-import { NodeMonitor } from '../core/monitoring/node-monitor.js';
+import { NodeMonitor } from '../core/health/node-monitor.js';
 import { SlowOperations } from '../core/monitoring/slow-operations.js';
 import type { Router } from '../core/requests/router.js';
 import { KvService } from '../core/service/kv-service.js';

@@ -5,7 +5,7 @@ import { KeySurvey } from '../adapters/storage/key-survey.js';
 import { loadNodeKeys } from '../adapters/storage/node-keys.js';
 import { restrictDataDir } from '../adapters/storage/private-data.js';
 import { shown } from '../config/text.js';
-import { EncryptionMonitor, keylessConditions } from '../core/monitoring/encryption-monitor.js';
+import { EncryptionMonitor } from '../core/health/encryption-monitor.js';
 import { isMainWorker } from '../domain/cluster/hosts.js';
 import type { NodeContext, NodeDependencies, NodeWithFiles } from './node-context.js';
 import type { Served } from './subsystems.js';
@@ -50,30 +50,25 @@ export const openFiles = async (node: NodeContext, given: NodeDependencies): Pro
 
 /** @returns the survey of the files' keys, which is not started yet. A node without keys has none. */
 export const monitorKeys = (node: NodeWithFiles): Served<KeySurvey | undefined> => {
-  const { config, fs, dir, dataDir, clock, meter, logger, parts } = node;
+  const { config, fs, dir, dataDir, clock, meter, logger } = node;
   const help = '1 if the node encrypts the files that it writes, otherwise 0.';
   meter.gauge('norikv_encryption_enabled', {}, { help }).set(Number(fs.encryption?.keys.current !== undefined));
-  if (fs.encryption === undefined) {
-    return {
-      part: undefined,
-      sample: () => ({ encryption: keylessConditions(config.nodeId, parts.cluster?.meta.state.nodes.values() ?? []) }),
-    };
-  }
+  if (fs.encryption === undefined) return { part: undefined };
   const { currentId: currentKeyId, keys } = fs.encryption.keys;
   logger.info({ currentKeyId, keyIds: keys.map(({ id }) => id) }, 'Loaded the encryption keys');
   const survey = new KeySurvey({ fs, dir, dataDir, clock, logger });
   const monitor = new EncryptionMonitor({
     nodeId: config.nodeId,
-    clock,
     meter,
     currentKeyId,
     usage: () => survey.usage(),
     members: () => node.health.clusterMap().nodes,
-    calls: () => parts.cluster?.calls,
+    facts: () => node.health.peers.current(),
   });
   return {
     part: survey,
     sample: () => ({ encryption: monitor.sample() }),
+    facts: () => ({ encryption: { currentKeyId, keys: survey.usage() } }),
     status: () => ({ encryption: monitor.status() }),
     close: { tasks: () => survey.close() },
   };

@@ -11,23 +11,28 @@ import { machineMemory } from '../config/machine-memory.js';
 import type { ProcessMemory } from '../config/memory-budget.js';
 import type { NodeConfig } from '../config/node-config.js';
 import { INIT_ADVICE, type InitRequests, MOUNT_ADVICE, NO_CLUSTER } from '../core/cluster/init-requests.js';
-import { ClusterWatcher } from '../core/monitoring/cluster-watcher.js';
-import { NOT_ENCRYPTED } from '../core/monitoring/encryption-monitor.js';
-import { healthGauges } from '../core/monitoring/health-gauges.js';
-import { JoinMonitor } from '../core/monitoring/join-monitor.js';
-import { memoryGauges } from '../core/monitoring/memory-gauges.js';
-import { cutOffReason } from '../core/monitoring/network-checks.js';
-import type { NodeMonitor } from '../core/monitoring/node-monitor.js';
+import { SelfChecks } from '../core/health/checks/self-checks.js';
+import { ClusterHealth } from '../core/health/cluster-health.js';
+import { NOT_ENCRYPTED } from '../core/health/encryption-monitor.js';
+import { healthGauges } from '../core/health/health-gauges.js';
+import type { Refusal } from '../core/health/health-input.js';
+import { JoinMonitor } from '../core/health/join-monitor.js';
+import { memoryGauges } from '../core/health/memory-gauges.js';
+import type { NodeMonitor } from '../core/health/node-monitor.js';
+import { encodeJson, PeerFacts, type ReportRequest } from '../core/health/peer-facts.js';
+import { ClusterWatcher } from '../core/health/reports/cluster-watcher.js';
+import { withoutConsequences } from '../core/health/reports/combined-problems.js';
+import { problemsOf } from '../core/health/reports/problem-lists.js';
+import { namesOf } from '../core/health/reports/problem-texts.js';
 import { ReplayMonitor } from '../core/monitoring/replay-monitor.js';
-import { replicationHealth } from '../core/monitoring/replication.js';
-import { sampleRestart } from '../core/monitoring/restart-checks.js';
-import { shardBounds } from '../core/monitoring/stop-safety.js';
 import type { Router } from '../core/requests/router.js';
 import type { KvService } from '../core/service/kv-service.js';
 import type { ClusterClock } from '../core/time/cluster-clock.js';
 import { asGroupId, type GroupId, META_GROUP, SHARD_COUNT } from '../domain/cluster/groups.js';
-import { workerNumberOf } from '../domain/cluster/hosts.js';
+import { hostOf, type MemberId, workerNumberOf } from '../domain/cluster/hosts.js';
+import { shardBounds } from '../domain/cluster/shard-bounds.js';
 import { hexToBytes } from '../domain/codec/hex.js';
+import type { MemberFacts } from '../ports/health.js';
 import type { ClusterSnapshot, NodeStatus } from '../ports/kv.js';
 import type { Logger } from '../ports/logger.js';
 import type { NodeReport } from '../ports/monitoring.js';
@@ -53,6 +58,9 @@ const LOGGED_PROBLEMS: readonly string[] = [
   'PREDECESSOR_RUNNING',
   'CERTIFICATE_LACKS_HOST',
 ];
+
+/** A smaller backlog is ordinary replication delay under load. */
+const BEHIND_BYTES = 16 * 2 ** 20;
 
 /** The parts that most subsystems build on. They appear during the start. */
 export interface CoreParts {
@@ -86,6 +94,8 @@ export interface NodeHealthDependencies {
 
 /** Gathers a node's status, readiness, health samples and reports from its parts, at any stage of its start. */
 export class NodeHealth {
+  readonly peers: PeerFacts;
+  readonly cluster: ClusterHealth;
   readonly watcher: ClusterWatcher;
   readonly join: JoinMonitor;
   readonly replay: ReplayMonitor;
@@ -94,7 +104,9 @@ export class NodeHealth {
   readonly #exportHealth: ReturnType<typeof healthGauges>;
   readonly #exportMemory: ReturnType<typeof memoryGauges>;
   readonly #exportCache: ReturnType<typeof cacheMetrics>;
-  /** By code and start time. It keeps some that have ended, because they may return. */
+  readonly #checks = new SelfChecks();
+  #hasBeenReady = false;
+  /** By ID and start time. It keeps some that have ended, because they may return. */
   #loggedProblems: readonly string[] = [];
   #checkBudget: ReturnType<typeof watchBudget> | undefined;
 
@@ -114,14 +126,27 @@ export class NodeHealth {
       gossipPort: gossipAddr.port,
     });
     this.replay = new ReplayMonitor(deps);
-    this.watcher = new ClusterWatcher({
+    const common = {
+      nodeId,
       clock: { now: nowMs, monotonic: () => clock.monotonic() },
-      nodeId: config.nodeId,
-      report: (sinceMs) => this.report(sinceMs),
       clusterMap: () => this.clusterMap(),
+    };
+    const calls = (): ClusterRuntime['calls'] => parts.cluster?.calls;
+    this.peers = new PeerFacts({ clock, calls, links: () => parts.cluster?.links?.linked ?? new Map() });
+    this.cluster = new ClusterHealth({
+      ...common,
+      replaceAfterMs: config.replaceAfterMs,
       groupOfShard: () => parts.cluster?.groupOfShard ?? NO_GROUPS,
-      calls: () => parts.cluster?.calls,
-      contact: () => parts.cluster?.contact?.groups,
+      leaderZones: () => parts.cluster?.meta.state.topology.leaderZones ?? [],
+      own: () => this.#facts(),
+      peers: this.peers,
+    });
+    this.watcher = new ClusterWatcher({
+      ...common,
+      report: (sinceMs) => this.report(sinceMs),
+      state: () => this.cluster.state,
+      peers: this.peers,
+      reachable: () => calls()?.reachable() ?? [],
     });
   }
 
@@ -133,15 +158,13 @@ export class NodeHealth {
     this.#checkBudget = watchBudget({ ...config, memoryBudgetBytes }, machineMemory(), meter, logger);
   }
 
-  /** Runs the health checks, and updates the gauges and the history. Returns whether there is a problem. */
+  /** Runs the health checks, and updates the gauges and the history. Returns whether anything may soon change. */
   sample(process: ProcessSample): boolean {
-    const { clock, config, memory, meter, monitor, registry, restartCheck, service, time } = this.#deps;
+    const { clock, config, memory, monitor, registry, restartCheck, service, time } = this.#deps;
     const { cluster, opened, router } = this.#deps.parts;
     const atMs = this.#deps.nowMs();
     const measures = readHealthCounters(registry, service.writes, process.lateMs);
     cluster?.sample();
-    // Starting and catching up end on their own, so they are not reported as problems.
-    const refusal = this.#refusal();
     const storage = opened?.store.storage;
     if (storage !== undefined) {
       const cache = storage.cacheStats();
@@ -153,22 +176,20 @@ export class NodeHealth {
       atMs,
       monotonicMs: clock.monotonic(),
       nodes: clusterMap.nodes,
-      replaceAfterMs: config.replaceAfterMs,
-      replication: replicationHealth(clusterMap, this.watcher.groupsOf(clusterMap)),
+      factor: clusterMap.replicationFactor,
       lags: opened?.log.health.peerLag() ?? [],
       troubledCopies: opened?.log.health.troubledCopies(),
       clock: time.status,
       fitness: cluster?.fitness,
-      refusals: refusal === undefined ? [] : [refusal],
+      refusal: this.#refusal(),
       isDiskFull: opened !== undefined && isDiskFull(opened),
       diskStalledMs: opened?.log.health.diskStalledMs ?? 0,
       cutOffFrom: cluster?.contact?.cutOffFrom ?? [],
       udpBlocked: cluster?.udpBlocked ?? [],
-      isFenced: cluster?.fence.isActive ?? false,
       replacedBy: cluster?.replacement.replacedBy,
       predecessors: cluster?.succession?.predecessors,
       measures,
-      restart: restartCheck && sampleRestart(restartCheck.report, meter),
+      restart: restartCheck?.report.obstacles.filter(({ isTentative }) => !isTentative),
       groupCount: router?.groupCount,
       workers: this.#deps.workers(),
       connections: process.connections,
@@ -176,20 +197,68 @@ export class NodeHealth {
       memory: memory && { ...memory, residentBytes: process.memoryBytes, heapUsedBytes: process.heapUsedBytes ?? 0 },
       ...this.#deps.subsystems.gather('sample'),
     };
-    this.#exportHealth(input);
+    this.#checks.sample(input);
+    const state = this.cluster.refresh();
+    this.peers.exchange(state.facts.reports.get(config.nodeId)!);
+    this.#exportHealth(input, state);
     this.#exportMemory(input);
-    monitor.sample(input, readTotals(registry, measures, process, atMs));
-    const problems = monitor.problems(clusterMap.nodes);
-    this.#log(problems.filter(({ code }) => LOGGED_PROBLEMS.includes(code)));
-    return problems.length > 0;
+    const host = hostOf(config.nodeId);
+    const problems = problemsOf(state, host);
+    monitor.sample(input, readTotals(registry, measures, process, atMs), state.facts, withoutConsequences(problems));
+    this.#log(problems.filter(({ code, nodeIds }) => LOGGED_PROBLEMS.includes(code) && nodeIds.includes(host)));
+    return problems.length > 0 || state.starts.size > 0;
+  }
+
+  #facts(): MemberFacts {
+    const { cluster, opened, listeners } = this.#deps.parts;
+    const { ready } = listeners?.readiness.verdict() ?? this.readiness();
+    const isStopping = listeners?.readiness.draining ?? false;
+    const cause = this.#refusal()?.cause;
+    this.#hasBeenReady ||= ready;
+    // A node that has just started needs a moment to find the leader of the meta group.
+    const isPassing = cause === undefined || cause === 'logCheck' || (cause === 'majority' && !this.#hasBeenReady);
+    const isCatchingUp = !isStopping && this.#whyNotReady() !== undefined && isPassing && !this.#diskOrLinkFault();
+    const findings = [...this.join.findings, ...this.#checks.findings];
+    const own = {
+      uptimeMs: this.#deps.clock.monotonic() - this.#startedMs,
+      ready,
+      isCatchingUp,
+      isStopping,
+      findings,
+      encryption: NOT_ENCRYPTED,
+      ...this.#deps.subsystems.gather('facts'),
+    };
+    if (cluster === undefined || opened === undefined) return own;
+    const { log } = opened;
+    const leaderless = new Set(cluster.contact?.leaderless);
+    return {
+      ...own,
+      votingShards: shardBounds(cluster.groupOfShard, (group) => log.health.votesIn(group)),
+      damagedShards: shardBounds(cluster.groupOfShard, (group) => log.control(group)?.isDamaged === true),
+      leaderlessShards: shardBounds(cluster.groupOfShard, (group) => leaderless.has(group)),
+      unlinkedMembers: cluster.links?.unlinked,
+      behind: log.health
+        .peerLag()
+        .filter(({ bytes, isLate, isPaced, isAbandoned }) => bytes >= BEHIND_BYTES || isLate || isPaced || isAbandoned)
+        .map(({ nodeId, bytes, isPaced }) => ({ peer: nodeId, bytes, isPaced })),
+      snapshots: log.health.snapshotBacklogs(),
+    };
+  }
+
+  /** Serves the `report` peer call. */
+  serveReport(body: Uint8Array, from: MemberId): Uint8Array {
+    const request = JSON.parse(new TextDecoder().decode(body)) as ReportRequest;
+    const facts = this.#facts();
+    this.peers.onCall(from, request, facts);
+    return encodeJson(request.facts === undefined ? this.report(request.sinceMs) : facts);
   }
 
   #log(problems: NodeStatus['problems']): void {
     const { logger } = this.#deps;
-    for (const { code, sinceMs, message, advice } of problems) {
-      if (!this.#loggedProblems.includes(`${code} ${sinceMs}`)) logger.warn({ code }, `${message} ${advice}`);
+    for (const { id, code, sinceMs, message, advice } of problems) {
+      if (!this.#loggedProblems.includes(`${id} ${sinceMs}`)) logger.warn({ code }, `${message} ${advice}`);
     }
-    const ids = problems.map(({ code, sinceMs }) => `${code} ${sinceMs}`);
+    const ids = problems.map(({ id, sinceMs }) => `${id} ${sinceMs}`);
     this.#loggedProblems = [...new Set([...ids, ...this.#loggedProblems])].slice(
       0,
       ids.length + LOGGED_PROBLEMS.length,
@@ -207,13 +276,10 @@ export class NodeHealth {
     const report = monitor.report(status, this.clusterMap(), nowMs(), sinceMs);
     return {
       ...report,
-      votingShards: status.votingShards,
-      unlinkedMembers: status.unlinkedMembers,
       // Readiness as clients see it also covers a drain and access control.
       ...parts.listeners?.readiness.verdict(),
       ...subsystems.gather('report'),
       featureLevel: readFeatureLevel(registry),
-      encryption: status.encryption,
     };
   }
 
@@ -235,17 +301,15 @@ export class NodeHealth {
   }
 
   status(): NodeStatus {
-    const { clock, config, monitor, version } = this.#deps;
+    const { clock, config, version } = this.#deps;
     const { cluster, opened, router } = this.#deps.parts;
-    const joinProblems = this.join.problems;
     return {
       nodeId: config.nodeId,
       version,
       uptimeMs: Math.floor(clock.monotonic() - this.#startedMs),
       ...this.readiness(),
-      problems: joinProblems.length === 0 ? monitor.problems(this.clusterMap().nodes) : joinProblems,
-      votingShards: opened && cluster && shardBounds(cluster.groupOfShard, (group) => opened.log.health.votesIn(group)),
-      unlinkedMembers: cluster?.links?.unlinked,
+      problems: problemsOf(this.cluster.state, hostOf(config.nodeId)),
+      facts: this.#facts(),
       clusterId: hexToBytes(cluster?.clusterId ?? ''),
       featureLevel: cluster?.featureLevel,
       shardCount: SHARD_COUNT,
@@ -279,9 +343,11 @@ export class NodeHealth {
     return this.#deps.parts.cluster?.clusterMap() ?? EMPTY_MAP;
   }
 
-  #refusal(): string | undefined {
+  #refusal(): Refusal | undefined {
     const { cluster, opened } = this.#deps.parts;
-    const own = cluster?.fence.refusal ?? opened?.store.refusal;
+    const reason = cluster?.fence.refusal ?? opened?.store.refusal;
+    const own: Refusal | undefined =
+      reason === undefined ? undefined : { cause: cluster?.fence.isActive ? 'fence' : 'store', reason };
     // Either fault can also cost the node its meta leader, and is the better explanation.
     return own ?? (this.#diskOrLinkFault() === undefined ? cluster?.lastingRefusal : undefined);
   }
@@ -290,7 +356,9 @@ export class NodeHealth {
     const { cluster, opened } = this.#deps.parts;
     if (opened?.log.health.diskStalledMs) return "The node's disk is stalled: a write to the log does not complete";
     const members = cluster?.contact?.cutOffFrom ?? [];
-    return members.length === 0 ? undefined : cutOffReason(members);
+    return members.length === 0
+      ? undefined
+      : `The node cannot reach the leaders of some Raft groups: it has no working peer link with ${namesOf(members)}`;
   }
 
   #whyNotReady(): string | undefined {
@@ -302,7 +370,7 @@ export class NodeHealth {
       const advice = this.#deps.init.hasStartedEmpty ? `. ${MOUNT_ADVICE}` : '';
       return `The node is starting and does not belong to a cluster yet${advice}`;
     }
-    const refusal = this.#refusal() ?? this.#diskOrLinkFault();
+    const refusal = this.#refusal()?.reason ?? this.#diskOrLinkFault();
     if (refusal !== undefined) return refusal;
     if (!this.#deps.service.isOpen) return 'The node is starting';
     if (cluster.isReplacing) return 'The node is copying the data of the node that it replaces, and does not vote yet';

@@ -6,12 +6,9 @@ import { TlsFrontEnd } from '../adapters/net/tls-front-end.js';
 import { isWildcard, parseAddress } from '../config/address.js';
 import type { NodeConfig } from '../config/node-config.js';
 import { type SecurityModes, securityModesOf } from '../config/security-modes.js';
-import type { SecurityHealth } from '../core/monitoring/health-input.js';
-import { PeerModes } from '../core/monitoring/peer-modes.js';
-import { hostOf } from '../domain/cluster/hosts.js';
+import type { SecurityHealth } from '../core/health/health-input.js';
 import type { ClusterSnapshot } from '../ports/kv.js';
 import type { Logger } from '../ports/logger.js';
-import type { PeerCalls } from '../ports/peer-calls.js';
 import type { NodeContext } from './node-context.js';
 import type { Served } from './subsystems.js';
 
@@ -28,7 +25,6 @@ export class NodeSecurity {
   readonly credentials: CredentialsDirectory;
   readonly frontEnd: TlsFrontEnd;
   readonly #deps: SecurityDependencies;
-  readonly #peerModes: PeerModes;
   #warnings: readonly string[] = [];
 
   constructor(deps: SecurityDependencies, modes: SecurityModes, credentials: CredentialsDirectory) {
@@ -40,19 +36,17 @@ export class NodeSecurity {
       credentials: () => credentials.current.tls,
       covers: (host) => coversHost(credentials.certificate.leaf, host),
     });
-    this.#peerModes = new PeerModes(deps.clock);
   }
 
   /** Logs new warnings, and returns the input of the health checks. Call every few seconds. */
-  sample(view: ClusterSnapshot, peers: PeerCalls | undefined): SecurityHealth {
-    const { config, clock, logger } = this.#deps;
+  sample(view: ClusterSnapshot): SecurityHealth {
+    const { clock, logger } = this.#deps;
     const warnings = this.credentials.exposedSecrets.map(
       (path) => `Every user of this machine can read ${path}. Restrict it with chmod 600`,
     );
     for (const warning of warnings) if (!this.#warnings.includes(warning)) logger.warn({}, warning);
     this.#warnings = warnings;
     const { certificate, failures } = this.credentials;
-    const peerModes = Array.from(this.#peerModes.sample(peers), ([id, modes]) => [hostOf(id), modes] as const);
     return {
       certificateLeftMs: certificate.expiresMs - clock.now(),
       caLeftMs: certificate.caExpiresMs === undefined ? undefined : certificate.caExpiresMs - clock.now(),
@@ -60,7 +54,6 @@ export class NodeSecurity {
       caLifetimeMs: certificate.caLifetimeMs,
       reloadFailures: failures,
       uncoveredHosts: this.#uncoveredHosts(view),
-      modes: new Map([...peerModes, [hostOf(config.nodeId), this.modes]]),
     };
   }
 
@@ -85,10 +78,11 @@ export const serveSecurity = async (node: NodeContext): Promise<Served<NodeSecur
   const security = new NodeSecurity(deps, modes, credentials);
   return {
     part: security,
-    sample: () => ({ security: security.sample(node.health.clusterMap(), node.parts.cluster?.calls) }),
+    sample: () => ({ security: security.sample(node.health.clusterMap()) }),
+    facts: () => ({ security: modes }),
     report: () => {
       const { expiresMs: nodeMs, caExpiresMs: caMs } = credentials.certificate;
-      return { security: modes, certificateExpiry: { nodeMs, caMs } };
+      return { certificateExpiry: { nodeMs, caMs } };
     },
     close: { monitors: () => credentials.close() },
   };

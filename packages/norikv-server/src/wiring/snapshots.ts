@@ -3,10 +3,10 @@
 import type { TimerHandle } from 'nori-io';
 import { snapshotCaller, snapshotHandler, snapshotViewCodec } from '../adapters/peer/snapshot-calls.js';
 import { readDiskSpace } from '../adapters/telemetry/monitoring-input.js';
-import type { SnapshotHealth } from '../core/monitoring/snapshot-checks.js';
 import { SnapshotService } from '../core/snapshots/snapshot-service.js';
 import { toHex } from '../domain/codec/hex.js';
 import { PEER_METHOD } from '../ports/peer-calls.js';
+import type { SnapshotHealth } from '../ports/resource-health.js';
 import type { Cuts } from './cuts.js';
 import type { JoinedNode } from './node-context.js';
 import { isDiskFull } from './store.js';

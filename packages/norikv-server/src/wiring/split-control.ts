@@ -1,7 +1,6 @@
 // Assembles what an operator sees of a split: `norikv split`, the automatic split, and their status.
 import { readLoadCounters } from '../adapters/telemetry/monitoring-input.js';
-import { requestReport } from '../core/monitoring/cluster-watcher.js';
-import type { SplitHealth } from '../core/monitoring/health-input.js';
+import type { SplitHealth } from '../core/health/health-input.js';
 import { OwnRequests } from '../core/split/observed-requests.js';
 import { SplitControl } from '../core/split/split-control.js';
 import { AUTOMATIC_SPLIT_MS, SplitScheduler } from '../core/split/split-scheduler.js';
@@ -23,9 +22,7 @@ const ESTIMATE_INTERVAL_MS = 10_000;
 export const reportsOf =
   ({ cluster: { calls, peers }, health }: JoinedNode) =>
   async (id: MemberId): Promise<NodeReport | undefined> =>
-    calls === undefined || id === peers.nodeId
-      ? health.report(NEVER_MS)
-      : requestReport(calls, id, NEVER_MS).catch(() => undefined);
+    calls === undefined || id === peers.nodeId ? health.report(NEVER_MS) : health.peers.request(id, NEVER_MS);
 
 /** @param served undefined if the node has several groups */
 export const serveSplitControl = (node: JoinedNode, served: ServedSplit | undefined): Served<SplitControl> => {

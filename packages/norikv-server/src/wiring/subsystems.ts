@@ -1,4 +1,5 @@
-import type { HealthInput } from '../core/monitoring/health-input.js';
+import type { HealthInput } from '../core/health/health-input.js';
+import type { MemberFacts } from '../ports/health.js';
 import type { NodeStatus } from '../ports/kv.js';
 import type { NodeReport } from '../ports/monitoring.js';
 
@@ -42,9 +43,10 @@ export interface Subsystem {
   readonly close?: { readonly [Stage in (typeof STAGES)[number]]?: Close };
   /** Its input to the health checks, every few seconds. */
   sample?(): Partial<HealthInput>;
-  /** Its fields of the node's status, and of the node's report to its peers. */
+  /** Its fields of the node's status, of its report, and of the facts that it sends to its peers. */
   status?(): Partial<NodeStatus>;
   report?(): Partial<NodeReport>;
+  facts?(): Partial<MemberFacts>;
 }
 
 /** A subsystem with the object that later ones build on. */
@@ -61,7 +63,7 @@ export class Subsystems {
     return subsystem.part as Part;
   }
 
-  gather<Hook extends 'sample' | 'status' | 'report'>(hook: Hook): ReturnType<Required<Subsystem>[Hook]> {
+  gather<Hook extends 'sample' | 'status' | 'report' | 'facts'>(hook: Hook): ReturnType<Required<Subsystem>[Hook]> {
     return Object.assign({}, ...this.#started.map((subsystem) => subsystem[hook]?.()));
   }
 

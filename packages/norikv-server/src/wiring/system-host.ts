@@ -10,7 +10,7 @@ import { machineCores, machineIdleMs } from '../adapters/process/machine-cores.j
 import { diskSpace } from '../adapters/telemetry/disk-space.js';
 import { machineMemory } from '../config/machine-memory.js';
 import { workersForCores } from '../config/workers.js';
-import type { CpuTimes } from '../core/monitoring/health-input.js';
+import type { CpuTimes } from '../core/health/health-input.js';
 import { Listeners } from './listeners.js';
 import type { NodeHost } from './node-host.js';
 

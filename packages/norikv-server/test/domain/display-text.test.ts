@@ -1,6 +1,7 @@
 import { Rng, seedFromEnv } from 'nori-testkit';
 import { expect, test } from 'vitest';
 import {
+  displayedKey,
   displayKey,
   displayLine,
   displayLines,
@@ -42,6 +43,7 @@ test(`any bytes are displayed without control characters, and can be read back (
     const [key, line, lines] = [displayKey(bytes), displayLine(bytes), displayLines(bytes)];
     for (const shown of [key, line, lines]) expect(parse(shown).toString('hex')).toBe(bytes.toString('hex'));
     expect(key + line + lines.replace(/[\n\t]/g, '')).not.toMatch(/[\p{Cc}\p{Bidi_Control}\u2028\ufeff]/u);
+    expect(Buffer.from(displayedKey(key))).toEqual(bytes);
     expect(key).not.toMatch(/^ | $|[\xa0\u200b\u{e0041}]/u);
   }
 });

@@ -7,7 +7,7 @@ import { Rng, roundsFromEnv, seedFromEnv } from 'nori-testkit';
 import { expect, onTestFinished, test } from 'vitest';
 import { AtomicFile, replaceFile } from '../../src/adapters/storage/atomic-file.js';
 import { openDataDir, readIdentity } from '../../src/adapters/storage/data-dir.js';
-import { isReleased } from '../../src/core/monitoring/old-keys.js';
+import { isReleased } from '../../src/core/health/old-keys.js';
 import { filesBelow, filesWith, idOf, KEY_A, KEY_B, KEY_C } from '../encryption-keys.js';
 import { watchKeyStreams } from '../key-streams.js';
 import { isReady, VirtualCluster } from './virtual-cluster.js';

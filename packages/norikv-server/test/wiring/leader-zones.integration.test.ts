@@ -26,7 +26,7 @@ test.each(['auto', 'spread', 'gather'])(
     cluster.kill('n5');
     await cluster.run(10_000);
     expect(zonesOf(cluster)).toBe('b');
-    expect(cluster.problems).toMatch(/LEADER_ZONE_UNMET 6 Raft groups are led outside the preferred zone a. Start/);
+    expect(cluster.problems).toMatch(/LEADER_ZONE_UNMET 6 Raft groups are led outside the preferred zone a/);
     expect(cluster.metric('cluster_groups_led_elsewhere')).toEqual([6, 6, 6]);
     await cluster.launch('n4');
     expect(await untilLedBy(cluster, 'a')).toBeLessThan(15_000);

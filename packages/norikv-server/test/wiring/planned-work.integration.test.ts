@@ -1,6 +1,5 @@
 // What health says during and after planned work, on real nodes in virtual time.
 import { expect, test } from 'vitest';
-import { isProgress } from '../../src/core/monitoring/merge.js';
 import { TopologyCluster } from './topology-cluster.js';
 
 test('every report shows planned work as progress, and nothing three seconds after it', async () => {
@@ -11,7 +10,7 @@ test('every report shows planned work as progress, and nothing three seconds aft
   cluster.clock.setTimer(0, function record() {
     for (const problem of problems()) {
       seen.add(problem.code);
-      if (!isProgress(problem)) faults.add(`${problem.message} ${problem.advice}`);
+      if (problem.severity !== 'planned') faults.add(`${problem.message} ${problem.advice}`);
     }
     cluster.clock.setTimer(250, record);
   });
@@ -31,7 +30,9 @@ test('every report shows planned work as progress, and nothing three seconds aft
 
   await Promise.all([cluster.launch('n4'), cluster.launch('n5')].map((start) => cluster.settle(start)));
   await cluster.run(5000);
-  await expectAfterwards(/^(SPLIT_PLANNED [^.]*\. [^.]*run norikv replicas 5\.(?!.*It waits).*\n?)+$/);
+  await expectAfterwards(
+    /^(SPLIT_PLANNED [^.]*\. [^.]*run norikv replicas 5\.(?!.*It waits: (?!Too few requests)).*\n?)+$/,
+  );
 
   await cluster.setReplicas(5);
   await expectAfterwards(/^$/);

@@ -1,7 +1,7 @@
 // Readiness and health problems under network and disk faults, on real nodes in virtual time.
 import { afterEach, describe, expect, test } from 'vitest';
-import { stopObstacles } from '../../src/core/monitoring/stop-safety.js';
 import { PEER_METHOD } from '../../src/ports/peer-calls.js';
+import { obstaclesAmong } from '../core/health/support.js';
 import { keepLeading } from '../simulation/features/watch/broken-link.js';
 import { isReady, VirtualCluster } from './virtual-cluster.js';
 import { put, write } from './watcher.js';
@@ -117,8 +117,9 @@ describe.each(['spread', 'gather'])('with leader-placement %s', (placement) => {
     });
     expect(problem(other, 'LEADER_UNREACHABLE').advice).toContain('firewall');
     expect(gauge(other, 'norikv_leaders_unreachable')).toBe(1);
-    expect(problem(third, 'FEW_COPIES').advice).toContain('firewall');
-    expect(gauge(third, 'cluster_groups_under_replicated')).toBe(GROUPS - ledBy(third).length);
+    const { cause } = problem(third, 'FEW_COPIES');
+    expect(status(third).problems.find(({ id }) => id === cause).advice).toContain('firewall');
+    expect(gauge(third, 'cluster_groups_under_replicated')).toBe(GROUPS);
     expect(ids().map((id) => gauge(id, 'cluster_groups_unavailable'))).toEqual([0, 0, 0]);
     cluster.net.unblock();
     await cluster.until(() => ready().length === 3 && gauge(third, 'cluster_groups_under_replicated') === 0);
@@ -126,9 +127,11 @@ describe.each(['spread', 'gather'])('with leader-placement %s', (placement) => {
 
   test('the third node is at no moment safe to stop after a node restarts without a link to the second', async () => {
     const [third, other, restarted] = await start(3, placement);
-    const nodes = ids().map((nodeId) => ({ nodeId, metaVoter: true }));
-    const view = { nodes, groups: [{ shards: 1, firstShard: 0, replicas: ids() }] };
-    const isSafe = () => stopObstacles(view, new Map(ready().map((id) => [id, status(id)])), third).length === 0;
+    const isSafe = () =>
+      obstaclesAmong(
+        ready().map((id) => cluster.nodes[id].service),
+        third,
+      ).length === 0;
     expect(isSafe()).toBe(true);
     drop((from, to) => from === other && to === restarted);
     restart(restarted);
@@ -149,6 +152,8 @@ describe.each(['spread', 'gather'])('with leader-placement %s', (placement) => {
 
     cluster.nodes.n2.kill();
     await throughout(15_000, () => expect(ready()).not.toContain('n1~1'));
+    // For a minute, the worker counts as starting.
+    await cluster.clock.advanceAsync(60_000);
     for (const id of ['n1', 'n3']) {
       expect(ready()).toContain(id);
       expect(problem(id, 'NO_LEADER').advice).toContain('firewall');

@@ -1,7 +1,7 @@
 // Changes of the replication factor, on real nodes in virtual time.
 import { describe, expect, test } from 'vitest';
-import { stopObstacles } from '../../src/core/monitoring/stop-safety.js';
 import { META_GROUP } from '../../src/domain/cluster/groups.js';
+import { obstaclesAmong } from '../core/health/support.js';
 import { KEYS, TopologyCluster } from './topology-cluster.js';
 import { isReady } from './virtual-cluster.js';
 import { put, write } from './watcher.js';
@@ -37,19 +37,17 @@ describe('five replicas', () => {
     cluster.kill('n1');
     await cluster.run(10_000);
     expect(cluster.metric('cluster_failure_tolerance')).toEqual([1, 1, 1, 1]);
-    expect(cluster.problems).toMatch(/FEW_COPIES .* --safe-to-stop/);
-    expect(cluster.problems).not.toMatch(/not stop another/);
-    const obstaclesToStopN3 = () => {
-      const reports = new Map(cluster.running.map((id) => [id, cluster.nodes[id].service.status()]));
-      const groups = cluster.layout.map((replicas) => ({ shards: 1, firstShard: 0, replicas }));
-      return stopObstacles({ nodes: cluster.nodes.n3.service.cluster().nodes, groups }, reports, 'n3');
-    };
+    expect(cluster.problems).toMatch(/NODE_AWAY .* --safe-to-stop/);
+    const obstaclesToStopN3 = () =>
+      obstaclesAmong(
+        cluster.running.map((id) => cluster.nodes[id].service),
+        'n3',
+      );
     expect(obstaclesToStopN3()).toEqual([]);
     cluster.kill('n2');
     await cluster.run(10_000);
     await expectService(cluster);
     expect(await cluster.topology()).toMatchObject({ failureTolerance: 0, silentNodes: ['n1', 'n2'] });
-    expect(cluster.problems).toMatch(/FEW_COPIES .* Do not stop another node/);
     expect(obstaclesToStopN3()).not.toEqual([]);
     cluster.kill('n3');
     await cluster.run(10_000);
@@ -58,7 +56,7 @@ describe('five replicas', () => {
 
   test('are reported only once they vote, and no split is planned for their nodes', async () => {
     const cluster = await raisingSlowly();
-    expect(cluster.problems).toMatch(/REPLICA_BEHIND Node n4 is not yet a voter/);
+    expect(cluster.problems).toMatch(/REPLICA_BEHIND Node n4 is receiving .* not yet a voter.* MiB left/);
     expect(await cluster.topology()).toMatchObject({ replicationFactor: 5, settledGroups: 0, failureTolerance: 1 });
     expect(await cluster.untilSettled()).toMatchObject({ failureTolerance: 2 });
     await cluster.run(3000);

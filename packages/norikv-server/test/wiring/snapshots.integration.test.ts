@@ -3,12 +3,12 @@
 import { Rng } from 'nori-testkit';
 import { afterEach, describe, expect, test, vi } from 'vitest';
 import { lacking } from '../../../../test/support/prerequisites.js';
-import { snapshotConditions } from '../../src/core/monitoring/snapshot-checks.js';
 import { decodeView, encodeView } from '../../src/core/requests/view-envelope.js';
 import { encodeToken } from '../../src/core/scan/scan-range.js';
 import { SnapshotScans } from '../../src/core/snapshots/snapshot-scans.js';
 import { BASE, hasReleased, importReleasedNode } from '../cluster/released-build.js';
 import { text, utf8, write } from '../core/fixture.js';
+import { problemsWith } from '../core/health/support.js';
 import { deleteOf, putOf, touchOf } from '../core/txns.js';
 import { GROUPS, SnapshotCluster } from './snapshot-cluster.js';
 import { isReady } from './virtual-cluster.js';
@@ -25,7 +25,7 @@ const launch = async (...options) => {
 };
 const failure = (code, message) => ({ code, message: expect.stringMatching(message) });
 const sweep = (id, disk = ROOMY) => c.nodes[id].parts.snapshots.sweep(disk, false);
-const problemsOf = (id) => snapshotConditions({ snapshots: sweep(id) }).map(({ code }) => code);
+const problemsOf = (id) => problemsWith({ snapshots: sweep(id) }).map(({ code }) => code);
 const dropProposals = ({ writes }, kind) => {
   const propose = writes.propose.bind(writes);
   vi.spyOn(writes, 'propose').mockImplementation((group, proposal, ...rest) => {

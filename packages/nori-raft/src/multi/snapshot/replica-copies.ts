@@ -15,6 +15,8 @@ export interface ReplicaCopy {
   readonly node: NodeId;
   /** How often the log has reached its limit first, so that the replica needed another snapshot. */
   readonly overruns: number;
+  /** The estimated bytes of the snapshot that the replica lacks. 0 while it replays the log. */
+  readonly remainingBytes: number;
   /** The estimated rest of the snapshot transfer. Undefined: the replica replays the log, or makes no progress. */
   readonly remainingMs: number | undefined;
   /** Undefined: no entry is reserved for it. */
@@ -166,11 +168,13 @@ export class ReplicaCopies {
     const { overruns, offset, recentBytes, recentMs, reservedFrom } = copy;
     const groupId = this.#groupId;
     const isReceiving = state !== 'replicate' && recentBytes > 0 && this.#isAdvancing(copy);
+    const remainingBytes = state === 'replicate' ? 0 : Math.max(0, snapshotBytes - offset);
     return {
       groupId,
       node,
       overruns,
-      remainingMs: isReceiving ? (Math.max(0, snapshotBytes - offset) * recentMs) / recentBytes : undefined,
+      remainingBytes,
+      remainingMs: isReceiving ? (remainingBytes * recentMs) / recentBytes : undefined,
       reservation: Number.isFinite(reservedFrom) ? this.#host.options.storage.reservation?.(groupId) : undefined,
     };
   }

@@ -17,6 +17,7 @@ import type { Clock, TimerHandle } from 'nori-io';
 import { WebSocket, WebSocketServer } from 'ws';
 import type { Caller } from '../../core/access/caller.js';
 import type { Admission } from '../../core/admission/admission.js';
+import { displayKey } from '../../domain/display-text.js';
 import type { Holder, Holdings } from '../../domain/holders.js';
 import { BEARER_PROTOCOL_PREFIX, WEBSOCKET_PROTOCOL } from '../requests/bearer-token.js';
 
@@ -190,7 +191,8 @@ export class EventsSocket {
     const { next, report } = caller.watch.since(0);
     // No other subscriber needs the earlier changes.
     if (!this.#hasClientFor('cluster')) this.#reportsSent = next;
-    return { type: 'cluster', isWhole: true, report };
+    const user = caller.holder && { name: caller.holder, prefixes: caller.readable?.map(displayKey) };
+    return { type: 'cluster', isWhole: true, report, user };
   }
 
   #clusterChanges({ caller }: Client) {

@@ -1,7 +1,7 @@
 // The routes that describe the node: liveness, readiness, health, metrics and the cluster map.
 import type { ServerResponse } from 'node:http';
 import type { MetricsPage } from '../../core/access/caller.js';
-import { hostStatus, workerSummaries } from '../../core/monitoring/host-status.js';
+import { hostStatus, workerSummaries } from '../../core/health/reports/host-status.js';
 import { toHex } from '../../domain/codec/hex.js';
 import { type ActivityJson, type ActivitySurvey, type KeyJson, SAMPLE_MS_MAX } from '../../ports/activity.js';
 import type { ContentionSurvey } from '../../ports/contention.js';
@@ -34,8 +34,11 @@ export const healthReport = (node: KvNode, readiness: Readiness) => {
     ready,
     draining: readiness.draining,
     reasons: ready ? status.reasons : reasons,
-    problems: status.problems.map(({ code, message, advice, isCritical, sinceMs }) => ({
+    problems: status.problems.map(({ id, code, severity, cause, message, advice, isCritical, sinceMs }) => ({
+      id,
       code,
+      severity,
+      cause,
       message,
       advice,
       critical: isCritical,

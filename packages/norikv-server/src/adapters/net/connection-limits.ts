@@ -1,13 +1,10 @@
 import type { Clock } from 'nori-io';
 import type { Counter, Gauge, Meter } from 'nori-observe';
 import { CONNECTIONS_MAX, FILES_PER_PEER, OPEN_FILES_ADVISED, planOpenFiles } from '../../config/open-files.js';
-import {
-  type ConnectionHealth,
-  type LimitedPort,
-  RAISE_FILE_LIMIT,
-  refusalCondition,
-} from '../../core/monitoring/connection-checks.js';
+import { RAISE_FILE_LIMIT, textOf } from '../../core/health/reports/problem-texts.js';
+import type { LimitedPort } from '../../ports/health.js';
 import type { Logger } from '../../ports/logger.js';
+import type { ConnectionHealth } from '../../ports/resource-health.js';
 import type { PortName } from './tls-reporter.js';
 
 /** The limit of open files can be changed while the process runs, and so can the number of peers. */
@@ -106,8 +103,8 @@ export class ConnectionLimits {
     refusals.lastMs = this.#options.clock.monotonic();
     if (refusals.lastMs - refusals.loggedMs < LOG_INTERVAL_MS) return;
     refusals.loggedMs = refusals.lastMs;
-    const { message, advice } = refusalCondition(port, this.health());
-    this.#options.logger.warn({ port }, `${message} ${advice}`);
+    const openFilesMax = this.health().isFileLimitLow ? this.#openFilesMax : undefined;
+    this.#options.logger.warn({ port }, textOf({ kind: 'portFull', port, openFilesMax }).join(' '));
   }
 
   health(): ConnectionHealth {

@@ -3,12 +3,12 @@ import type { MultiRaft, PeerTransport, RaftGroup } from 'nori-raft';
 import { asGroupId, type GroupId } from '../../domain/cluster/groups.js';
 import { FAILOVER_MS } from '../../domain/timing.js';
 import type { ObservedReplica } from '../../ports/contact.js';
+import type { Backlog } from '../../ports/health.js';
 import type { Placement } from '../../ports/placement.js';
 import type { PeerLag, TroubledCopy } from '../../ports/replicated-log.js';
 import type { BallastedStorage } from './ballasted-storage.js';
 import { CatchUpMonitor } from './catch-up-monitor.js';
 import { LatePeers } from './late-peers.js';
-import { MissingVoters } from './missing-voters.js';
 import type { WriteFlowControl } from './write-flow-control.js';
 
 /** Leaders step down earlier. The longer wait keeps one slow write from making the node unready. */
@@ -28,7 +28,6 @@ export class LogHealth {
   readonly #multi: () => MultiRaft | undefined;
   /** The commit index at the start, of the replicas that may not have applied it yet. */
   readonly #replayTargets = new Map<RaftGroup, number>();
-  readonly #missingVoters = new MissingVoters();
   readonly #latePeers = new LatePeers();
   #catchUp!: CatchUpMonitor;
 
@@ -87,6 +86,14 @@ export class LogHealth {
       .map(({ node, groupId, overruns }) => ({ nodeId: node, group: asGroupId(groupId), overruns }));
   }
 
+  /** The rest of each snapshot that this node is sending. */
+  snapshotBacklogs(): Backlog[] {
+    return (this.#multi()?.replicaCopies() ?? []).map(({ node, remainingBytes }) => ({
+      peer: node,
+      bytes: remainingBytes,
+    }));
+  }
+
   /** Whether the replica that the placement assigns to this node is a voter, as far as it knows. */
   votesIn(group: GroupId): boolean {
     const multi = this.#multi();
@@ -113,19 +120,17 @@ export class LogHealth {
     return ms >= DISK_STALLED_MS ? ms : 0;
   }
 
-  /** The nodes that have a voter in a group that this node leads, or that such a group needs as one. */
+  /** The nodes that have a voter in a group that this node leads. */
   peerLag(): readonly PeerLag[] {
     const multi = this.#multi();
     if (multi === undefined) return [];
     const lags = multi.peerLag();
-    const missing = this.#missingVoters.byNode(multi.groups, this.#deps.placement);
-    const reachable = new Set(this.#deps.transport.reachable?.() ?? [...lags.keys(), ...missing.keys()]);
-    return Array.from(new Set([...lags.keys(), ...missing.keys()]), (nodeId) => ({
+    const reachable = new Set(this.#deps.transport.reachable?.() ?? lags.keys());
+    return Array.from(lags, ([nodeId, { debtBytes }]) => ({
       nodeId,
-      bytes: lags.get(nodeId)?.debtBytes ?? 0,
+      bytes: debtBytes,
       isLate: this.#latePeers.has(nodeId),
       isDisconnected: !reachable.has(nodeId),
-      missingVoters: missing.get(nodeId) ?? 0,
       ...this.#flow.pacingOf(nodeId),
     }));
   }

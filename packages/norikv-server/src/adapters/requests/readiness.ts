@@ -1,6 +1,6 @@
 import type { Clock, TimerHandle } from 'nori-io';
 import type { Access } from '../../core/access/access.js';
-import { workerReasons } from '../../core/monitoring/host-status.js';
+import { workerReasons } from '../../core/health/reports/host-status.js';
 import type { Credentials } from '../../ports/credentials.js';
 import type { NodeStatus } from '../../ports/kv.js';
 

@@ -17,8 +17,8 @@ import {
   type SplitStatusSchema,
 } from 'norikv-protocol';
 import type { Caller } from '../../core/access/caller.js';
-import { hostStatus, isWorkerReady, workerSummaries } from '../../core/monitoring/host-status.js';
-import { isReleased } from '../../core/monitoring/old-keys.js';
+import { isReleased } from '../../core/health/old-keys.js';
+import { hostStatus, isWorkerReady, workerSummaries } from '../../core/health/reports/host-status.js';
 import { linkedController } from '../../core/time/waiting.js';
 import { asGroupId } from '../../domain/cluster/groups.js';
 import { isMainWorker } from '../../domain/cluster/hosts.js';
@@ -91,8 +91,7 @@ export const adminService = (
       uptimeMs: BigInt(Math.floor(status.uptimeMs)),
       ready: readiness.nodeVerdict().ready,
       ...(status.worker !== undefined && { worker: status.worker, workers: workerSummaries(status) }),
-      votingShards: votingShardsOf(status),
-      unlinkedMembers: unlinkedMembersOf(status),
+      ...factsOf(status),
       clusterId: status.clusterId,
       shardCount: status.shardCount,
       activeShards: status.activeShards,
@@ -118,8 +117,10 @@ export const adminService = (
       ...(status.replication && { replication: status.replication }),
       leaving: self?.leaving ?? false,
       zone: self?.zone ?? '',
-      problems: status.problems.map(({ isCritical, sinceMs, ...problem }) => ({
+      problems: status.problems.map(({ isCritical, sinceMs, nodeIds, cause = '', ...problem }) => ({
         ...problem,
+        cause,
+        nodeIds: [...nodeIds],
         critical: isCritical,
         sinceMs: BigInt(Math.round(sinceMs)),
       })),
@@ -278,12 +279,27 @@ const encryptionOf = ({
   })),
 });
 
-const unlinkedMembersOf = (own: Pick<NodeStatus, 'workers' | 'unlinkedMembers'>): string[] => {
-  const ofWorkers = own.workers?.filter(isWorkerReady).flatMap(({ report }) => report?.status.unlinkedMembers ?? []);
-  return [...new Set(ofWorkers ?? own.unlinkedMembers)];
+/** A 0.8.0 command reads the two fields beside `facts`. */
+const factsOf = ({
+  workers = [],
+  worker = 0,
+  facts: own,
+}: Pick<NodeStatus, 'workers' | 'worker' | 'facts'>): {
+  facts: string;
+  votingShards: { worker: number; bounds: number[] }[];
+  unlinkedMembers: string[];
+} => {
+  const byWorker = new Map(
+    workers.flatMap((each) =>
+      each.report ? [[each.number, { ...each.report.status.facts, ready: isWorkerReady(each) }]] : [],
+    ),
+  ).set(worker, own);
+  const linking = [...byWorker.values()].filter(({ ready }) => ready || workers.length === 0);
+  return {
+    facts: JSON.stringify(Object.fromEntries(byWorker)),
+    votingShards: [...byWorker].flatMap(([number, { votingShards }]) =>
+      votingShards ? { worker: number, bounds: [...votingShards] } : [],
+    ),
+    unlinkedMembers: [...new Set(linking.flatMap(({ unlinkedMembers = [] }) => unlinkedMembers))],
+  };
 };
-
-const votingShardsOf = (own: Pick<NodeStatus, 'workers' | 'votingShards'>): { worker: number; bounds: number[] }[] =>
-  (own.workers ?? [{ number: 0, report: { status: own } }]).flatMap(({ number, report }) =>
-    report?.status.votingShards === undefined ? [] : { worker: number, bounds: [...report.status.votingShards] },
-  );

@@ -1,10 +1,10 @@
 // Reads the input of the health checks, the sample history and the load reports from the node's own metrics.
 import type { MetricRegistry, MetricSnapshot } from 'nori-observe';
-import type { ConnectionHealth } from '../../core/monitoring/connection-checks.js';
-import { type CpuTimes, type HealthCounters, isFailure } from '../../core/monitoring/health-input.js';
+import { type CpuTimes, type HealthCounters, isFailure } from '../../core/health/health-input.js';
 import type { Durations, Totals } from '../../core/monitoring/sample-history.js';
 import type { LoadCounters, SyncCounters } from '../../ports/load-reports.js';
 import type { ReportedLevel } from '../../ports/monitoring.js';
+import type { ConnectionHealth } from '../../ports/resource-health.js';
 import type { OperationLabel } from './request-metrics.js';
 
 /** @param writes cumulative writes per shard @param lateMs the current event loop lag */

@@ -14,7 +14,7 @@ import {
   writeNodeDirectory,
 } from '../../adapters/pki/ca-directory.js';
 import type { Files } from '../../adapters/pki/secret-files.js';
-import { expiryNoticeMs } from '../../core/monitoring/security-checks.js';
+import { expiryNoticeMs } from '../../core/health/checks/state-checks.js';
 import {
   BACKUP_ENV,
   CERTS,

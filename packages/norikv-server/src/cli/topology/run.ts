@@ -1,7 +1,7 @@
 // Records a replication factor or leader zones, and polls the result. The cluster goes on if the command ends.
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type GetTopologyResponse, SplitPhase } from 'norikv-protocol';
-import { describeTolerance } from '../../core/monitoring/group-summary.js';
+import { describeTolerance } from '../../core/health/reports/group-summary.js';
 import { asSentence } from '../../domain/punctuation.js';
 import { callAdmin, callAnyEndpoint } from '../admin.js';
 import { ProgressLine } from '../backup/progress.js';

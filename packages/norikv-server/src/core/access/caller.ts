@@ -49,6 +49,8 @@ export interface Services {
 /** The services, limited to what the sender of a request may do. */
 export interface Caller extends Services {
   readonly holder: Holder;
+  /** The prefixes that the caller may read. Undefined: all keys. */
+  readonly readable?: readonly Uint8Array[] | undefined;
   /** Tells the tokens of one connection apart. It must never reach a client or a log. */
   readonly tokenHash: string | undefined;
   /** Runs and logs an optional part of a request if the caller is an admin. Otherwise it resolves with undefined. */

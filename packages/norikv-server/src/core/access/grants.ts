@@ -18,22 +18,22 @@ const compareToPrefix = (key: Uint8Array, prefix: Uint8Array): number => {
 
 /** Sorted prefixes, none of which starts with another. They cover disjoint ranges, so a binary search finds a key's. */
 class PrefixSet {
-  readonly #prefixes: Uint8Array[] = [];
+  readonly prefixes: Uint8Array[] = [];
 
   constructor(prefixes: readonly Uint8Array[]) {
     for (const prefix of prefixes.toSorted(compareKeys)) {
-      const last = this.#prefixes.at(-1);
-      if (last === undefined || compareToPrefix(prefix, last) !== 0) this.#prefixes.push(prefix);
+      const last = this.prefixes.at(-1);
+      if (last === undefined || compareToPrefix(prefix, last) !== 0) this.prefixes.push(prefix);
     }
   }
 
   /** The prefix that `key` starts with. */
   find(key: Uint8Array): Uint8Array | undefined {
     let low = 0;
-    let high = this.#prefixes.length;
+    let high = this.prefixes.length;
     while (low < high) {
       const middle = (low + high) >>> 1;
-      const prefix = this.#prefixes[middle]!;
+      const prefix = this.prefixes[middle]!;
       const order = compareToPrefix(key, prefix);
       if (order === 0) return prefix;
       if (order < 0) high = middle;
@@ -63,6 +63,10 @@ export class Grants {
     this.isEmpty = all.length === 0;
     this.#readable = new PrefixSet(all.map(({ prefix }) => prefix));
     this.#writable = new PrefixSet(all.filter(({ canWrite }) => canWrite).map(({ prefix }) => prefix));
+  }
+
+  get readable(): readonly Uint8Array[] {
+    return this.#readable.prefixes;
   }
 
   canRead(key: Uint8Array): boolean {

@@ -358,6 +358,11 @@ export class GuardedCaller implements Caller {
     return this.#guard.holder;
   }
 
+  get readable(): readonly Uint8Array[] | undefined {
+    const { principal, isEnforced } = this.#guard;
+    return isEnforced && !principal?.isAdmin ? principal?.grants.readable : undefined;
+  }
+
   get tokenHash(): string | undefined {
     return this.#guard.tokenHash;
   }

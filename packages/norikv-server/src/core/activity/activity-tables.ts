@@ -4,6 +4,7 @@ import { expiryText } from '../../domain/kv/expiry-text.js';
 import type { ActivityJson, KeyJson, Load, Requester } from '../../ports/activity.js';
 
 const ROWS_MAX = 10;
+export const NO_PREFIX = '(no prefix)';
 const LOAD = ['Reads/s', 'Writes/s', 'Scans/s'];
 
 export interface ActivityTable {
@@ -14,7 +15,7 @@ export interface ActivityTable {
 }
 
 const keyCell = ({ key, keyBase64 = '' }: KeyJson): string => {
-  if (key === '') return '(no prefix)';
+  if (key === '') return NO_PREFIX;
   if (key !== undefined) return displayKey(new TextEncoder().encode(key));
   return displayKey(Uint8Array.from(atob(keyBase64), (byte) => byte.charCodeAt(0)));
 };

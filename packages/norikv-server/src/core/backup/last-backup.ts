@@ -2,9 +2,9 @@ import type { Clock } from 'nori-io';
 import type { Gauge, Meter } from 'nori-observe';
 import { ByteReader } from '../../domain/codec/byte-reader.js';
 import { ByteWriter } from '../../domain/codec/byte-writer.js';
+import { isInFuture } from '../../ports/backup-status.js';
 import type { Logger } from '../../ports/logger.js';
 import type { MetaFile } from '../../ports/meta-file.js';
-import { isInFuture } from '../monitoring/backup-checks.js';
 import { BestEffortFile } from '../store/best-effort-file.js';
 
 export interface LastBackupDependencies {

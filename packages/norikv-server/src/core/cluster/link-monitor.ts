@@ -157,6 +157,12 @@ export class LinkMonitor {
     return this.others.filter((id) => this.#isUnlinked(id));
   }
 
+  /** The members to which it has one, with the time for which each has been connected. */
+  get linked(): Map<string, number> {
+    const ids = this.others.filter((id) => !this.#isUnlinked(id));
+    return new Map(ids.map((id) => [id, this.#deps.links.linkTo(id)!.connectedMs]));
+  }
+
   /** Whether either end has found fault with the link to a running member, in this round. */
   get lacksLink(): boolean {
     return [...this.#peers].some(([id, { unlinkedRounds }]) => unlinkedRounds > 0 && this.isPresent(id));

@@ -128,9 +128,10 @@ export class SampleHistory {
     while (counts.atMs - this.#history[0]!.atMs > KEPT_MS) this.#history.shift();
   }
 
-  /** Rows of {@link SAMPLE_FIELDS}. */
+  /** Rows of {@link SAMPLE_FIELDS}. A reader that has missed readings also gets the interval that is still open. */
   history(sinceMs: number): number[][] {
-    return this.#history
+    const hasMissed = this.#kept !== undefined && sinceMs < this.#kept.atMs && this.#kept.atMs < this.#last!.atMs;
+    return [...this.#history, ...(hasMissed ? [sampleOf(this.#last!, this.#kept!)] : [])]
       .filter(({ atMs }) => atMs > sinceMs)
       .map((sample) => SAMPLE_FIELDS.map((field) => (field === 'atMs' ? sample.atMs : short(sample[field]))));
   }

@@ -36,8 +36,8 @@ export interface TopologyControlDependencies {
   readonly announcedZoneOf: (nodeId: MemberId) => string | undefined;
   /** Of any member, including this one. Undefined if it does not respond. */
   readonly reportOf: (nodeId: MemberId) => Promise<NodeReport | undefined>;
-  /** Where the leaders are, as this node sees it. */
-  readonly leaders: () => Pick<TopologyStatus, 'groupsByLeaderZone' | 'leaderObstacle'>;
+  /** From the cluster's health, which has the facts of the latest reports. */
+  readonly health: () => Pick<TopologyStatus, 'failureTolerance' | 'groupsByLeaderZone' | 'leaderObstacle'>;
 }
 
 type Reports = ReadonlyMap<MemberId, NodeReport>;
@@ -161,16 +161,14 @@ export class TopologyControl {
         replicas.length === replicationFactor && responses.length > 0 && responses.every((each) => confirms(each, at))
       );
     });
-    const tolerances = [...reports.values()].flatMap(({ replication }) => replication?.failureTolerance ?? []);
     return {
       revision: topology.revision,
       replicationFactor,
       groups: placed.length,
       settledGroups: settled.length,
-      failureTolerance: Math.min(...tolerances),
       silentNodes: distinctHosts([...nodes.keys()].filter((id) => !reports.has(id))).sort(),
       leaderZones: topology.leaderZones,
-      ...this.#deps.leaders(),
+      ...this.#deps.health(),
     };
   }
 }

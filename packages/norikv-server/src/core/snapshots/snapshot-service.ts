@@ -8,6 +8,7 @@ import { keyBytes } from '../../domain/watch/key-ranges.js';
 import type { GroupPeers } from '../../ports/group-peers.js';
 import type { ScanPage, ScanQuery, TxnRequest } from '../../ports/kv.js';
 import type { LogHistory } from '../../ports/log-history.js';
+import type { DiskUse, SnapshotHealth } from '../../ports/resource-health.js';
 import {
   type Handle,
   PRIORITY,
@@ -20,8 +21,6 @@ import type { SnapshotOptions, SnapshotViews } from '../../ports/views.js';
 import type { CutCoordinator } from '../cut/cut-coordinator.js';
 import type { CutParticipant } from '../cut/cut-participant.js';
 import { type LeaderLocator, LeaderReplaced } from '../leaders/leader-locator.js';
-import type { HealthCounters } from '../monitoring/health-input.js';
-import type { SnapshotHealth } from '../monitoring/snapshot-checks.js';
 import { resultOfVerdict } from '../proposals/txn-result.js';
 import { evaluateTxn } from '../state-machine/txn-evaluation.js';
 import type { Store } from '../store/store.js';
@@ -334,10 +333,7 @@ export class SnapshotService implements SnapshotViews {
   }
 
   /** Enforces the limits on idle time and space. To be called with each health sample. */
-  sweep(
-    { diskBytes, diskFreeBytes }: Pick<HealthCounters, 'diskBytes' | 'diskFreeBytes'>,
-    isDiskFull: boolean,
-  ): SnapshotHealth {
+  sweep({ diskBytes, diskFreeBytes }: DiskUse, isDiskFull: boolean): SnapshotHealth {
     const freeBytes = diskBytes === 0 ? Number.POSITIVE_INFINITY : diskFreeBytes;
     const disk = { freeBytes, isFull: isDiskFull };
     this.#mirrors.sweep((state) => this.#held.excessOf(state, disk) !== undefined);

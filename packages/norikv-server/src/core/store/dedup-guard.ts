@@ -6,8 +6,8 @@ import type { WriteIdentity } from '../../domain/kv/operation.js';
 import { reserveOf } from '../../domain/memory-limits.js';
 import type { NodeError } from '../../domain/node-error.js';
 import type { ReplicatedLog } from '../../ports/replicated-log.js';
+import type { DedupHealth, DedupRoom } from '../../ports/resource-health.js';
 import type { Refusals } from '../admission/refusals.js';
-import type { DedupHealth, DedupRoom } from '../monitoring/memory-checks.js';
 import { holderOf, type Proposal } from '../proposals/proposal.js';
 import type { ReplicaTable } from './replica-table.js';
 

@@ -37,7 +37,7 @@ export const PEER_CALLS = {
   scanPart: { method: 3, usesGroups: true, isRead: true },
   /** Request and response: forwarded-operation.ts. */
   forward: { method: 4, usesGroups: true, isRead: isForwardedRead },
-  /** Request and response: JSON, see core/monitoring/cluster-watcher.ts. */
+  /** Request and response: JSON, see core/health/peer-facts.ts. */
   report: { method: 5, isRead: true },
   /** Request: empty. Response: clock-reading.ts. */
   readClock: { method: 6 },

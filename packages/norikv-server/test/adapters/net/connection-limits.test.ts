@@ -3,7 +3,7 @@ import { VirtualClock } from 'nori-testkit';
 import { expect, test } from 'vitest';
 import { ConnectionLimits } from '../../../src/adapters/net/connection-limits.js';
 import { OPEN_FILES_ADVISED, planOpenFiles } from '../../../src/config/open-files.js';
-import { connectionConditions } from '../../../src/core/monitoring/connection-checks.js';
+import { problemsWith } from '../../core/health/support.js';
 
 const limitsOf = (system) => {
   const [clock, log] = [new VirtualClock(), []];
@@ -15,7 +15,7 @@ const limitsOf = (system) => {
     openFilesMax: () => system.files,
     peers: () => system.peers ?? 0,
   });
-  return { limits, clock, log, problems: () => connectionConditions({ connections: limits.health() }) };
+  return { limits, clock, log, problems: () => problemsWith({ connections: limits.health() }) };
 };
 
 test('every plan leaves a reserve for the log, flushes and compactions', () => {
@@ -46,7 +46,9 @@ test.each([OPEN_FILES_ADVISED, 65_536, undefined])(
     expect([limits.room('rpc'), problems(), log]).toEqual([4096, [], []]);
     limits.setOpen('rpc', 4096);
     expect(limits.room('http')).toBe(1024);
-    expect(problems()).toMatchObject([{ subject: 'rpc', advice: expect.not.stringContaining('ulimit') }]);
+    expect(problems()).toMatchObject([
+      { id: expect.stringContaining('/rpc'), advice: expect.not.stringContaining('ulimit') },
+    ]);
   },
 );
 
@@ -77,7 +79,7 @@ test('refusals are logged once a minute, and are a problem until they end', () =
     limits.countRefused('peer');
     clock.advance(1000);
   }
-  expect([log.length, problems()]).toMatchObject([2, [{ subject: 'peer', isCritical: false }]]);
+  expect([log.length, problems()]).toMatchObject([2, [{ id: expect.stringContaining('/peer'), isCritical: false }]]);
   clock.advance(10_000);
   expect(problems()).toEqual([]);
 });

@@ -236,6 +236,7 @@ export class MemoryNode implements KvNode {
       uptimeMs: 1234.5,
       ready: this.ready,
       problems: [],
+      facts: { ready: this.ready, findings: [] },
       reasons: this.ready ? [] : ['The log is being read'],
       clusterId: new Uint8Array(16).fill(7),
       shardCount: 1024,

@@ -4,9 +4,9 @@ import { MetricRegistry } from 'nori-observe';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { OVERLOAD_MS } from '../../../../norikv-client/src/common/retry.js';
 import { readHealthCounters } from '../../../src/adapters/telemetry/monitoring-input.js';
-import { overloadConditions } from '../../../src/core/monitoring/overload-checks.js';
 import { NodeError } from '../../../src/domain/node-error.js';
 import { get, HeldClock, openFixture, put, scanQuery } from '../fixture.js';
+import { diagnose } from '../health/support.js';
 
 const LARGE = 'x'.repeat(1024 * 1024);
 const times = (count, run) => Array.from({ length: count }, (_, i) => run(i));
@@ -66,5 +66,9 @@ test.each(Object.keys(FLOODS))('too many %s are refused as overload (rule 24)', 
   expect(new Set(refusals.map(({ code }) => code))).toEqual(new Set(['RESOURCE_EXHAUSTED']));
   expect.soft(Math.min(...refusals.map(({ retryAfterMs }) => retryAfterMs))).toBeGreaterThanOrEqual(OVERLOAD_MS);
   expect.soft(after.measures.overloadRefusals).toBe(refusals.length);
-  expect(overloadConditions(after, before)).toMatchObject([{ code: 'OVERLOADED' }]);
+  expect(
+    diagnose(6, (second) => ({
+      measures: { overloadRefusals: second * (after.measures.overloadRefusals - before.measures.overloadRefusals) },
+    })),
+  ).toMatchObject([{ code: 'OVERLOADED' }]);
 });

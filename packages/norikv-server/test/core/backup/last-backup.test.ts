@@ -3,8 +3,8 @@ import { RecordingMeter } from 'nori-observe';
 import { expect, test } from 'vitest';
 import { AtomicFile, replaceFile } from '../../../src/adapters/storage/atomic-file.js';
 import { LastBackup } from '../../../src/core/backup/last-backup.js';
-import { backupConditions } from '../../../src/core/monitoring/backup-checks.js';
 import { recordedLog } from '../../adapters/support/certs-dir.js';
+import { problemsWith } from '../health/support.js';
 
 const PATH = '/data/last-backup';
 const TIMESTAMP = 'norikv_last_backup_timestamp_seconds';
@@ -24,7 +24,7 @@ const start = async (fs: MemoryFileSystem, nowMs = 100_000) => {
   const last = new LastBackup({ file, createdAtMs: 50_000, clock, nowMs: () => time.nowMs, meter, logger });
   await last.load();
   const problems = (maxAgeMs = 60_000): string[] =>
-    backupConditions({ timeMs: last.timeMs, ageMs: last.ageMs, maxAgeMs }).map(({ code }) => code);
+    problemsWith({ backup: { timeMs: last.timeMs, ageMs: last.ageMs, maxAgeMs } }).map(({ code }) => code);
   return { last, time, meter, lines, problems };
 };
 

@@ -8,7 +8,6 @@ import { WriteFence } from '../../../src/core/backup/write-fence.js';
 import { ClusterDirectory } from '../../../src/core/cluster/cluster-directory.js';
 import { Replacement } from '../../../src/core/cluster/replacement.js';
 import { SuccessionMonitor } from '../../../src/core/cluster/succession-monitor.js';
-import { successionConditions } from '../../../src/core/monitoring/succession-checks.js';
 import {
   DESCRIPTOR_BYTES_MAX,
   decodeDescriptor,
@@ -17,6 +16,7 @@ import {
   PEER_REVISION,
 } from '../../../src/domain/cluster/node-descriptor.js';
 import { silentLogger as logger } from '../../../src/ports/logger.js';
+import { problemsWith } from '../health/support.js';
 
 const FORMER = `${'0'.repeat(12)}fffe${'a'.repeat(16)}`;
 const OWN = successorClusterId(FORMER, '1'.repeat(32));
@@ -140,7 +140,7 @@ test('keeps inspecting a restore that may reach its quorum later', async () => {
 
 test('reports a predecessor while it runs, and as critical while it serves', async () => {
   const node = await start(await newDisk());
-  const reported = () => successionConditions({ predecessors: node.monitor.predecessors });
+  const reported = () => problemsWith({ predecessors: node.monitor.predecessors });
   node.meet(peerOf('n4', FORMER, { isReplaced: true }));
   node.meet(peerOf('n5', FORMER));
   expect(reported()).toMatchObject([{ isCritical: true, message: expect.stringContaining('runs on n5, and may') }]);

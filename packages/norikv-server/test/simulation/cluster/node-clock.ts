@@ -72,6 +72,10 @@ export class NodeClock implements Clock {
     this.#wallOffsetMs += deltaMs;
   }
 
+  get isPaused(): boolean {
+    return this.#waiting !== undefined;
+  }
+
   /** @param stopsClocks as on a suspended virtual machine, neither clock counts the pause */
   stop(stopsClocks = false): void {
     this.#waiting ??= new Map();

@@ -210,6 +210,15 @@ export class SimulatedNode {
     return this.#current !== undefined;
   }
 
+  get isPaused(): boolean {
+    return this.#current?.clock.isPaused ?? false;
+  }
+
+  /** The state of the cluster as the node sees it. Undefined unless it serves, and for the released build. */
+  get health() {
+    return this.parts && this.#current?.watch?.state?.();
+  }
+
   /** The entry point that does not forward requests. Undefined while the node is down. */
   get service(): KvNode | undefined {
     return this.#current?.node;
@@ -416,7 +425,7 @@ export class SimulatedNode {
       ports: (deps) => {
         const { config, node, forwarder, meter, logger, users } = deps;
         const { rpcAddr: address, httpAddr } = config;
-        const readiness = new Readiness(node, clock);
+        const readiness = new Readiness({ status: deps.readiness }, clock);
         const metrics = new RequestMetrics(meter);
         const { createServer } = own;
         const port = new ClientPort({
@@ -459,8 +468,8 @@ export class SimulatedNode {
         if (cluster !== undefined) {
           const serve = cluster.serve.bind(cluster);
           cluster.serve = (method, handler) =>
-            serve(method, (body) => {
-              const handle = () => handler(this.onCall?.(method, body) ?? body);
+            serve(method, (body, from) => {
+              const handle = () => handler(this.onCall?.(method, body) ?? body, from);
               const delayMs = this.callDelayMs?.(method);
               return delayMs ? new Promise<void>((resolve) => clock.setTimer(delayMs, resolve)).then(handle) : handle();
             });

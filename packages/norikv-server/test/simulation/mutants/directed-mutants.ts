@@ -5,6 +5,7 @@ import { CONTENTION_MUTANTS } from './contention-mutants.js';
 import { DIRECTED_SNAPSHOT_MUTANTS } from './directed-snapshot-mutants.js';
 import { EMPTYING_MUTANTS } from './emptying-mutants.js';
 import { ENCRYPTION_MUTANTS } from './encryption-mutants.js';
+import { HEALTH_MUTANTS } from './health-mutants.js';
 import { type DirectedMutant, directed, patch, raft, testsOf } from './mutant.js';
 import { ONLY_GROUP_MUTANTS } from './only-group-mutants.js';
 import { RANGE_DELETE_MUTANTS } from './range-delete-mutants.js';
@@ -392,6 +393,7 @@ export const DIRECTED_MUTANTS: readonly DirectedMutant[] = [
   ...PLACEMENT_MUTANTS,
   ...DIRECTED_TOPOLOGY_MUTANTS,
   ...ENCRYPTION_MUTANTS,
+  ...HEALTH_MUTANTS,
   ...DIRECTED_SCAN_MUTANTS,
   ...DIRECTED_SNAPSHOT_MUTANTS,
   ...RANGE_DELETE_MUTANTS,

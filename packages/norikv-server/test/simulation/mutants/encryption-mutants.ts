@@ -2,11 +2,11 @@
 import { type DirectedMutant, directed, patch, testsOf } from './mutant.js';
 
 const nodes = testsOf('wiring/encryption.integration');
-const monitor = testsOf('core/monitoring/encryption-monitor');
+const monitor = testsOf('core/health/encryption-monitor');
 const layer = testsOf('../../nori-io/test/encryption/encrypted-file-system');
 const DATA_DIR = 'adapters/storage/data-dir';
 const SURVEY = 'adapters/storage/key-survey';
-const MONITOR = 'core/monitoring/encryption-monitor';
+const MONITOR = 'core/health/encryption-monitor';
 
 const inLayer = (find: string, replace: string) => ({
   file: '../nori-io/src/encryption/encrypted-file-system.ts',
@@ -81,9 +81,9 @@ export const ENCRYPTION_MUTANTS: readonly DirectedMutant[] = [
     patch(SURVEY, ', ...(await workerKeyIds(fs, dir))', ''),
   ),
   directed(
-    'key-released-by-old-report',
-    monitor('is silent'),
-    'The last report of a silent node still releases a key.',
-    patch(MONITOR, ' && clock.monotonic() - report.atMs <= CURRENT_MS', ''),
+    'key-released-by-suspect',
+    monitor('is suspect'),
+    'The last report of a suspected node still releases a key.',
+    patch(MONITOR, "state === 'alive' ?", 'true ?'),
   ),
 ];

@@ -128,7 +128,7 @@ export const TRANSACTION_MUTANTS: readonly WorldMutant[] = [
     'ready-without-a-leader',
     'watches: linkBroken',
     'A node stays ready without a link to a leader.',
-    patch('core/monitoring/contact-monitor', 'isCutOff ? [...members].sort() : []', '[]'),
+    patch('core/cluster/contact-monitor', 'isCutOff ? [...members].sort() : []', '[]'),
   ),
   mutant(
     'last-waiter-first',

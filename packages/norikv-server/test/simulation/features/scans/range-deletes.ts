@@ -28,7 +28,7 @@ const deleteBesideWrites = async (sim: Simulation, owner: Caller, rng: Rng, roun
   };
   const countUntilDeleted = async (): Promise<void> => {
     // The pauses grow, because a fault may delay the delete for many seconds.
-    for (let restMs = 0; !isDeleted && old.length <= rangeDeleteKeys; await sim.pause(restMs++ ** 2 / 8)) {
+    for (let restMs = 0; !isDeleted && old.length <= rangeDeleteKeys; await sim.pause((restMs++) ** 2 / 8)) {
       const count = await client.count({ prefix });
       if (count !== 0) expectSame(`A count during the delete of "${prefix}"`, count, old.length);
       sim.count('small range seen whole');

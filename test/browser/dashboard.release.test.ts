@@ -276,15 +276,14 @@ describe.skipIf(lacksChromium())('the dashboard of a secure cluster', () => {
     await page.getByRole('link', { name: 'Keys' }).click();
     await page.getByRole('button', { name: 'Search' }).click();
     await page.getByText('A search must stay within one prefix').waitFor();
-    await page.getByLabel('Key prefix').fill('shop:');
-    await page.getByRole('button', { name: 'Search' }).click();
+    await page.getByText('shop may read the keys that begin with').getByRole('button', { name: 'shop:' }).click();
     await page.getByRole('button', { name: 'shop:1' }).click();
     await page.getByText('a book').waitFor();
     await page.getByRole('link', { name: 'Metrics' }).click();
     await page.getByText('norikv_raft_groups').waitFor();
     await page.goBack();
 
-    await page.getByRole('button', { name: 'Sign out' }).click();
+    await page.getByRole('button', { name: 'Sign out shop' }).click();
     await page.getByLabel('Token').waitFor();
     expect(await stored(page)).toEqual([[], 0, '']);
     expect(urls.filter((url) => url.includes('nkv_') || /^(http|ws):/.test(url))).toEqual([]);

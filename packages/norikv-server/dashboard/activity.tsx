@@ -1,8 +1,14 @@
 // The busiest keys and clients, which the nodes sample when an admin asks.
 import { useState } from 'preact/hooks';
-import { type ActivityTable, activityTables, describeMissing } from '../src/core/activity/activity-tables.js';
+import {
+  type ActivityTable,
+  activityTables,
+  describeMissing,
+  NO_PREFIX,
+} from '../src/core/activity/activity-tables.js';
 import type { ActivityJson } from '../src/ports/activity.js';
 import { time } from './format.js';
+import { keyLink } from './keys.js';
 import { request } from './session.js';
 
 const SAMPLE_S = 5;
@@ -28,7 +34,9 @@ const Table = ({ title, header, rows }: ActivityTable) => (
           {rows.map((cells) => (
             <tr key={cells.at(-1)}>
               {cells.map((cell, at) => (
-                <td key={header[at]}>{cell}</td>
+                <td key={header[at]}>
+                  {header[at]!.startsWith('Key') && cell !== NO_PREFIX ? <a href={keyLink(cell)}>{cell}</a> : cell}
+                </td>
               ))}
             </tr>
           ))}
@@ -38,38 +46,37 @@ const Table = ({ title, header, rows }: ActivityTable) => (
   </>
 );
 
-/** The sample outlasts a change of the view. */
-let latest: { readonly report: ActivityJson; readonly status: string } | undefined;
+interface Sampling {
+  readonly status: string;
+  readonly report?: ActivityJson | undefined;
+  readonly problem?: string | undefined;
+  readonly isBusy?: boolean;
+}
+
+/** A sample outlasts a change of the view, also while it runs. */
+let latest: Sampling = { status: 'Shows the busiest keys and clients, conflicts and locks. Needs an admin.' };
+let show: (sampling: Sampling) => void;
+
+const sample = async (): Promise<void> => {
+  if (latest.isBusy) return;
+  latest = { status: 'Sampling.', report: latest.report, isBusy: true };
+  show(latest);
+  try {
+    const report: ActivityJson = await (await request(`meta/activity?duration_ms=${1000 * SAMPLE_S}`, DENIED)).json();
+    latest = { status: `Sampled at ${time(Date.now())}.`, report, problem: describeMissing(report) };
+  } catch (error) {
+    latest = { status: '', problem: (error as Error).message };
+  }
+  show(latest);
+};
 
 export const Activity = () => {
-  const [report, setReport] = useState(latest?.report);
-  const [status, setStatus] = useState(
-    latest?.status ?? 'Shows the busiest keys and clients, conflicts and locks. Needs an admin.',
-  );
-  const [problem, setProblem] = useState(latest && describeMissing(latest.report));
-  const [isBusy, setBusy] = useState(false);
-  const sample = async (): Promise<void> => {
-    setBusy(true);
-    setProblem(undefined);
-    setStatus('Sampling.');
-    try {
-      const sampled: ActivityJson = await (
-        await request(`meta/activity?duration_ms=${1000 * SAMPLE_S}`, DENIED)
-      ).json();
-      setReport(sampled);
-      setProblem(describeMissing(sampled));
-      latest = { report: sampled, status: `Sampled at ${time(Date.now())}.` };
-      setStatus(latest.status);
-    } catch (error) {
-      setReport(undefined);
-      setProblem(error instanceof Error ? error.message : String(error));
-    }
-    setBusy(false);
-  };
+  const [{ status, report, problem, isBusy }, setSampling] = useState(latest);
+  show = setSampling;
   return (
     <section class="card activity">
       <h2>Busy keys</h2>
-      <button type="button" disabled={isBusy} onClick={() => void sample()}>
+      <button type="button" aria-disabled={isBusy} onClick={() => void sample()}>
         Sample for {SAMPLE_S} s
       </button>
       <p aria-live="polite" class={problem === undefined ? 'dim' : 'bad'}>

@@ -50,6 +50,20 @@ const singlePoints = ({ data }: uPlot, series: number): number[] => {
   return own.flatMap(({ at }, i) => (has(i) && !has(i - 1) && !has(i + 1) ? at : []));
 };
 
+/** A node keeps its history in memory. Without a note, the time in which it served would look idle. */
+export const MissingHistory = ({ model: { report, samples } }: Pick<ChartProps, 'model'>) => {
+  const firstOf = (nodeId: string): number | undefined => samples.get(nodeId)?.[0]?.atMs;
+  const oldestMs = Math.min(...report.nodes.flatMap(({ nodeId }) => firstOf(nodeId) ?? []));
+  const gaps = report.nodes.flatMap(({ nodeId, state }) => {
+    const firstMs = firstOf(nodeId);
+    if (firstMs === undefined) return state === 'alive' ? [] : nodeId;
+    return firstMs - oldestMs > 1000 * SECONDS.coarse ? `${nodeId} before ${time(firstMs)}` : [];
+  });
+  return gaps.length === 0 ? null : (
+    <p class="dim">The charts lack the traffic of {gaps.join(', ')}, because a node loses its history when it stops.</p>
+  );
+};
+
 export const Chart = ({ model, title, value, format }: ChartProps) => {
   const box = useRef<HTMLDivElement>(null);
   const plot = useRef<uPlot | undefined>(undefined);

@@ -1,9 +1,10 @@
 // The Keys view: browse keys by prefix and show their values.
 import { useEffect, useRef, useState } from 'preact/hooks';
 import { formatVersion } from '../src/adapters/http/version-text.js';
-import { displayKey } from '../src/domain/display-text.js';
+import { displayedKey, displayKey } from '../src/domain/display-text.js';
 import type { Version } from '../src/domain/kv/version.js';
-import { placeOf, setParams, usePlace } from './place.js';
+import type { Model } from './model.js';
+import { fragmentFor, linkTo, placeOf, setParams, usePlace } from './place.js';
 import { request } from './session.js';
 import { type ShownValue, Value } from './value.js';
 import { valueText } from './value-text.js';
@@ -35,11 +36,15 @@ interface Page {
 const bytesOf = (text: string | undefined, base64 = ''): Uint8Array =>
   text === undefined ? Uint8Array.from(atob(base64), (byte) => byte.charCodeAt(0)) : new TextEncoder().encode(text);
 
+const percentEncoded = (bytes: Uint8Array): string =>
+  Array.from(bytes, (byte) => `%${byte.toString(16).padStart(2, '0')}`).join('');
+
 /** The key as a URL path segment. */
 const pathOf = ({ key, keyBase64 }: Key): string =>
-  key === undefined
-    ? Array.from(bytesOf(key, keyBase64), (byte) => `%${byte.toString(16).padStart(2, '0')}`).join('')
-    : encodeURIComponent(key);
+  key === undefined ? percentEncoded(bytesOf(key, keyBase64)) : encodeURIComponent(key);
+
+/** Lists the keys that begin with a displayed key or prefix. */
+export const keyLink = (displayed: string): string => linkTo('keys', { prefix: displayed });
 
 const nameOf = ({ key, keyBase64 }: Key): string => displayKey(bytesOf(key, keyBase64));
 
@@ -66,16 +71,20 @@ const read = async (
 };
 
 let isCalled = false;
+/** The pages that the user has loaded, by prefix, so that they are there again after Back. */
+const loaded = new Map<string | undefined, Page | undefined>();
+const LOADED_MAX = 20;
 
 /** Switches to the Keys view and focuses the search field. */
 export const searchKeys = (): void => {
-  isCalled = true;
-  if (placeOf().view !== 'keys') location.hash = 'keys';
+  isCalled = placeOf().view !== 'keys';
+  if (isCalled) location.hash = fragmentFor('keys');
   document.getElementById('prefix')?.focus();
 };
 
-export const Keys = () => {
+export const Keys = ({ model: { user } }: { readonly model: Model }) => {
   const input = useRef<HTMLInputElement>(null);
+  const list = useRef<HTMLUListElement>(null);
   useEffect(() => {
     if (isCalled) input.current?.focus();
     isCalled = false;
@@ -87,7 +96,7 @@ export const Keys = () => {
   const [reads, setReads] = useState(0);
   const [page, setPage] = useState<Page | undefined>();
   const [value, setValue] = useState<ShownValue | undefined>();
-  const [problem, setProblem] = useState('');
+  const [problems, setProblems] = useState({ list: '', value: '' });
   const [isBusy, setBusy] = useState(false);
   const latest = useRef({ list: 0, value: 0 }).current;
 
@@ -98,6 +107,7 @@ export const Keys = () => {
     show: (result: T) => void,
   ): Promise<void> => {
     const number = ++latest[kind];
+    const setProblem = (text: string): void => setProblems((others) => ({ ...others, [kind]: text }));
     setProblem('');
     if (kind === 'list') setBusy(true);
     const [outcome] = await Promise.allSettled([work()]);
@@ -106,21 +116,28 @@ export const Keys = () => {
     if (outcome.status === 'fulfilled') show(outcome.value);
     else setProblem((outcome.reason as Error).message);
   };
-  const browse = (path: string | undefined, before: readonly Entry[]): void => {
+  const browse = (path: string | undefined, before: readonly Entry[], known?: Page): void => {
     const work = async (): Promise<Page | undefined> => {
-      if (path === undefined) return undefined;
+      if (path === undefined || known !== undefined) return known;
       // `next` is relative to the node's root, which a reverse proxy may serve under a prefix.
       const found = (await (await request(path.replace(/^\//, ''), SCAN_DENIED)).json()) as Page;
       return { ...found, entries: [...before, ...found.entries] };
     };
-    void load('list', work, setPage);
+    void load('list', work, (found) => {
+      loaded.set(prefix, found);
+      if (loaded.size > LOADED_MAX) loaded.delete(loaded.keys().next().value);
+      setPage(found);
+      // The button for the next page has moved down, or is gone.
+      if (before.length > 0)
+        requestAnimationFrame(() => list.current?.children[before.length]?.querySelector('button')?.focus());
+    });
   };
   useEffect(() => {
     input.current!.value = prefix ?? input.current!.value;
     setPage(undefined);
     // The user may ask for the next page at any time, so the list keeps no snapshot.
-    const path = `kv/?keys_only=true&snapshot=false&limit=${PAGE_KEYS}${prefix ? `&prefix=${encodeURIComponent(prefix)}` : ''}`;
-    browse(prefix === undefined ? undefined : path, []);
+    const path = `kv/?keys_only=true&snapshot=false&limit=${PAGE_KEYS}${prefix ? `&prefix=${percentEncoded(displayedKey(prefix))}` : ''}`;
+    browse(prefix === undefined ? undefined : path, [], loaded.get(prefix));
   }, [prefix, searches]);
   useEffect(() => {
     setValue(undefined);
@@ -134,6 +151,7 @@ export const Keys = () => {
   const search = (event: Event): void => {
     event.preventDefault();
     const typed = input.current!.value;
+    loaded.delete(typed);
     if (typed === prefix) setSearches(searches + 1);
     setParams({ prefix: typed }, 'assign');
   };
@@ -146,7 +164,18 @@ export const Keys = () => {
     );
   };
   const { entries, next } = page ?? {};
-  const shown = value !== undefined && <Value value={value} />;
+  const shown = problems.value ? (
+    <p role="alert" class="bad">
+      {problems.value}
+    </p>
+  ) : (
+    value !== undefined && <Value value={value} />
+  );
+  const failure = (
+    <p role="status" class={problems.list === '' ? 'dim' : 'bad'}>
+      {problems.list || (entries?.length === 0 ? 'No keys have this prefix.' : '')}
+    </p>
+  );
 
   return (
     <section class="card keys">
@@ -154,15 +183,25 @@ export const Keys = () => {
       <form onSubmit={search}>
         <label for="prefix">Key prefix</label>
         <input id="prefix" ref={input} type="search" placeholder="user:" autocomplete="off" spellcheck={false} />
-        <button type="submit" disabled={isBusy}>
+        <button type="submit" aria-busy={isBusy}>
           Search
         </button>
       </form>
-      <p role="status" class={problem === '' ? 'dim' : 'bad'}>
-        {problem || (entries?.length === 0 ? 'No keys have this prefix.' : '')}
-      </p>
+      {user?.prefixes !== undefined && (
+        <p class="dim">
+          {user.name} may read {user.prefixes.length === 0 ? 'no keys' : 'the keys that begin with'}
+          {user.prefixes.map((allowed) => (
+            <>
+              {' '}
+              <button key={allowed} type="button" onClick={() => setParams({ prefix: allowed }, 'assign')}>
+                {allowed || 'anything'}
+              </button>
+            </>
+          ))}
+        </p>
+      )}
       {!entries?.some(isChosen) && shown}
-      <ul>
+      <ul ref={list}>
         {entries?.map((entry) => (
           <li key={pathOf(entry)}>
             <button type="button" aria-pressed={isChosen(entry)} onClick={() => choose(entry)}>
@@ -173,12 +212,13 @@ export const Keys = () => {
         ))}
         {next !== undefined && (
           <li>
-            <button type="button" class="more" disabled={isBusy} onClick={() => browse(next, entries!)}>
+            <button type="button" class="more" aria-busy={isBusy} onClick={() => browse(next, entries!)}>
               Load more
             </button>
           </li>
         )}
       </ul>
+      {failure}
     </section>
   );
 };

@@ -13,7 +13,7 @@ import { type Model, take } from './model.js';
 import { NODE_PAGES, NodeLinks, NodePage } from './node-pages.js';
 import { Nodes } from './nodes.js';
 import { Latency, Overview } from './overview.js';
-import { usePlace } from './place.js';
+import { fragmentFor, usePlace } from './place.js';
 import { endSession, isSignedIn } from './session.js';
 import { Storage } from './storage.js';
 
@@ -32,7 +32,7 @@ const onKey = (event: KeyboardEvent): void => {
   const { key, target, ctrlKey, metaKey, altKey } = event;
   if (ctrlKey || metaKey || altKey || (target instanceof HTMLInputElement && target.type !== 'checkbox')) return;
   const view = Object.keys(VIEWS)[Number(key) - 1];
-  if (view !== undefined) location.hash = view;
+  if (view !== undefined) location.hash = fragmentFor(view);
   if (key !== '/') return;
   event.preventDefault();
   searchKeys();
@@ -49,7 +49,10 @@ const Dashboard = ({ onTokenNeeded }: { readonly onTokenNeeded: () => void }) =>
   const [connection, setConnection] = useState('is being contacted');
   const { view } = usePlace();
   const chosen = Object.hasOwn(VIEWS, view) || Object.hasOwn(NODE_PAGES, view) ? view : 'overview';
-  useLayoutEffect(() => void scrollTo(0, 0), [chosen]);
+  useLayoutEffect(() => {
+    scrollTo(0, 0);
+    document.title = `${VIEWS[chosen]?.[0] ?? NODE_PAGES[chosen]} - NoriKV`;
+  }, [chosen]);
   useEffect(() => {
     let others: readonly string[] = [];
     let hasFrame = false;
@@ -87,12 +90,17 @@ const Dashboard = ({ onTokenNeeded }: { readonly onTokenNeeded: () => void }) =>
         </span>
         {isSignedIn() && (
           <button type="button" class="sign-out" onClick={() => endSession()}>
-            Sign out
+            Sign out {model?.user?.name}
           </button>
         )}
         <nav aria-label="Views">
           {Object.entries(VIEWS).map(([id, [name]], at) => (
-            <a key={id} href={`#${id}`} aria-current={id === chosen ? 'page' : undefined} title={`Shortcut: ${at + 1}`}>
+            <a
+              key={id}
+              href={fragmentFor(id)}
+              aria-current={id === chosen ? 'page' : undefined}
+              title={`Shortcut: ${at + 1}`}
+            >
               {name}
             </a>
           ))}

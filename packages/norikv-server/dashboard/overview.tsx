@@ -1,5 +1,5 @@
 // The Overview and Latency views.
-import { Chart } from './chart.js';
+import { Chart, MissingHistory } from './chart.js';
 import { EventList } from './events.js';
 import { count, milliseconds, share } from './format.js';
 import type { Model } from './model.js';
@@ -17,7 +17,7 @@ import {
 const Tile = ({ name, value, note, mood }: { readonly name: string } & Indicator) => (
   <div class="tile">
     <dt>{name}</dt>
-    <dd class={mood}>
+    <dd class={value.length > 16 ? `${mood} long` : mood}>
       {value} {note !== undefined && <small>{note}</small>}
     </dd>
   </div>
@@ -73,6 +73,7 @@ export const Overview = ({ model }: { readonly model: Model }) => {
           format={milliseconds}
         />
       </div>
+      <MissingHistory model={model} />
       <section class="card">
         <h2>Recent events</h2>
         <EventList model={model} incidents={model.incidents.slice(0, 8)} />

@@ -29,11 +29,21 @@ const fragmentOf = ({ view, params }: Place): string => {
 /** The present place for another node, where a signed-in user begins another session. */
 export const movedFragment = (): string => (isSignedIn() ? `#${placeOf().view}?moved` : fragmentOf(placeOf()));
 
+/** By view: the fragment with which the user left it. */
+const left = new Map<string, string>();
+
+/** Leads back to what the user last saw in a view. */
+export const fragmentFor = (view: string): string => left.get(view) ?? `#${view}`;
+
+export const linkTo = (view: string, params: Readonly<Record<string, string>>): string =>
+  fragmentOf({ view, params: new URLSearchParams(params) });
+
 /** Returns the place. If a link has given its parameters, the history entry of a signed-in user loses them. */
 const arrive = (): Place => {
   const { params } = addressed();
   const place = placeOf();
   if (isSignedIn() && params.size > 0 && !params.has(REFERENCE)) history.replaceState(null, '', fragmentOf(place));
+  if (place.view === 'keys') left.set(place.view, location.hash);
   return place;
 };
 

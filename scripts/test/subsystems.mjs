@@ -45,7 +45,7 @@ export const SUBSYSTEMS = {
     'interrupted-bootstrap',
     'node-replacement',
   ],
-  monitoring: ['/alerts.', '/collector.', 'cluster-health', '/cluster/cluster.', 'dashboard'],
+  monitoring: ['/alerts.', '/collector.', 'cluster-health', 'cluster-planned-work', '/cluster/cluster.', 'dashboard'],
   mutants: ['.mutants.'],
   packaging: [
     'test/packaging/install.',

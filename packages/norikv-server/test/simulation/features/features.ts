@@ -15,6 +15,7 @@ import { leaderPlacement } from './failover/leader-placement.js';
 import { leases } from './failover/leases.js';
 import type { Feature } from './feature.js';
 import { fullDisks } from './full-disks.js';
+import { health } from './health.js';
 import { ioErrors } from './io-errors.js';
 import { keySamples } from './key-samples.js';
 import { lastingFaults } from './lasting-faults.js';
@@ -52,5 +53,5 @@ export const FEATURES: Readonly<Record<string, Feature>> = {
   ...{ emptiedReplicas, repairChecks, corruption, wipedDisks, keylessJoins, fullDisks, ioErrors, lastingFaults },
   ...{ membership, zones, thirtyNodes, workers, splits, scanIndexes, impairedNodes },
   ...{ replicationFactor, leaderPlacement, views, failoverTimes, slowFollowers, largeCopies, ageing },
-  ...{ backups, recovery },
+  ...{ health, backups, recovery },
 };

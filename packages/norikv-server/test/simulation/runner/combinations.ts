@@ -68,7 +68,8 @@ const coveringSets = (): string[][] => {
   if (covering !== undefined) return covering;
   covering = [];
   const left = new Set(permitted);
-  for (const pair of new Rng(1).shuffle(PERMITTED_PAIRS)) {
+  // The number of sets varies with this order, and at most 166 fit into 500 seeds.
+  for (const pair of new Rng(22).shuffle(PERMITTED_PAIRS)) {
     if (!left.has(`${pair}`)) continue;
     let names = withNeeds(pair);
     const gainOf = (name: string): number => names.filter((other) => left.has(`${other},${name}`)).length;

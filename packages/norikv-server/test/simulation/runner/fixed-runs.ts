@@ -16,7 +16,7 @@ export const QUICK_RUNS = runsOf({
 /** What CI adds. Together they have every feature. */
 export const CI_RUNS = runsOf({
   'groupPerShard,retries': 5,
-  'membership,users': 6,
+  'membership,users,health': 6,
   'crashes,encryption': 7,
   leases: 8,
   failoverTimes: 9,

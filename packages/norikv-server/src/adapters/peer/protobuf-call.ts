@@ -2,7 +2,6 @@
 // RPC of the service, followed by its request message. The response is its response message.
 import {
   create,
-  type DescMessage,
   type DescMethod,
   type DescService,
   fromBinary,
@@ -13,7 +12,6 @@ import {
 import { ByteReader } from '../../domain/codec/byte-reader.js';
 import { readText, writeText } from '../../domain/codec/byte-text.js';
 import { ByteWriter } from '../../domain/codec/byte-writer.js';
-import { pooledBytes } from '../../domain/codec/pooled-bytes.js';
 import { NodeError } from '../../domain/node-error.js';
 import type { CallHandler, PeerCalls, PeerMethod } from '../../ports/peer-calls.js';
 
@@ -39,26 +37,6 @@ export type ProtobufHandlers<S extends DescService> = {
   ) => Promise<MessageInitShape<S['method'][R]['output']>>;
 };
 
-/** How the messages of a service are encoded. The result of `encode` is valid only until its next call. */
-export type Codecs = (desc: DescMessage) => {
-  encode(message: MessageInitShape<DescMessage>): Uint8Array;
-  decode(bytes: Uint8Array): MessageShape<DescMessage>;
-};
-
-const reflective: Codecs = (desc) => ({
-  encode: (message) => toBinary(desc, create(desc, message)),
-  decode: (bytes) => fromBinary(desc, bytes),
-});
-
-const NO_HEADER = new Uint8Array(0);
-
-const bodyOf = (header: Uint8Array, message: Uint8Array): Uint8Array => {
-  const body = pooledBytes(header.length + message.length);
-  body.set(header);
-  body.set(message, header.length);
-  return body;
-};
-
 const headers = new Map<string, Uint8Array>();
 
 /** The encoded name of an RPC. It is cached, because transactions make several calls each. */
@@ -74,15 +52,15 @@ const headerOf = (name: string): Uint8Array => {
 };
 
 export const protobufCaller =
-  <S extends DescService>(
-    { method, service }: ProtobufCall<S>,
-    calls: PeerCalls,
-    codecOf: Codecs = reflective,
-  ): ProtobufCaller<S> =>
+  <S extends DescService>({ method, service }: ProtobufCall<S>, calls: PeerCalls): ProtobufCaller<S> =>
   (nodeId, rpc, request, timeoutMs) => {
     const { name, input, output }: DescMethod = service.method[rpc]!;
-    const body = bodyOf(headerOf(name), codecOf(input).encode(request));
-    return calls.call(nodeId, method, body, timeoutMs).then((response) => codecOf(output).decode(response) as never);
+    const header = headerOf(name);
+    const message = toBinary(input, create(input, request));
+    const body = new Uint8Array(header.length + message.length);
+    body.set(header);
+    body.set(message, header.length);
+    return calls.call(nodeId, method, body, timeoutMs).then((response) => fromBinary(output, response) as never);
   };
 
 /** @param unknownRpc the message of the `UNIMPLEMENTED` error for an RPC that the service does not have */
@@ -91,15 +69,13 @@ export const protobufHandler =
     { service }: ProtobufCall<S>,
     handlers: ProtobufHandlers<S>,
     unknownRpc: string,
-    codecOf: Codecs = reflective,
   ): CallHandler =>
   async (body) => {
     const from = new ByteReader(body);
     const name = readText(from);
     const rpc = service.methods.find((each) => each.name === name);
     if (rpc === undefined) throw new NodeError('UNIMPLEMENTED', unknownRpc);
-    const request = codecOf(rpc.input).decode(from.bytes(from.remaining));
+    const request = fromBinary(rpc.input, from.bytes(from.remaining));
     const response = await handlers[rpc.localName as Rpc<S>](request as never);
-    const message = codecOf(rpc.output).encode(response);
-    return codecOf === reflective ? message : bodyOf(NO_HEADER, message);
+    return toBinary(rpc.output, create(rpc.output, response));
   };

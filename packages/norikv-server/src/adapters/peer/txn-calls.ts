@@ -8,7 +8,6 @@ import { PEER_CALLS } from '../../domain/peer-calls/call-table.js';
 import type { AttemptId } from '../../domain/txn/step.js';
 import type { CallHandler, PeerCalls } from '../../ports/peer-calls.js';
 import type { Decision, GroupResolutions, MemberTxnCalls } from '../../ports/txn-calls.js';
-import { codecOf } from './message-codec.js';
 import { protobufCaller, protobufHandler } from './protobuf-call.js';
 
 /** For resolves and inquiries, which their senders repeat. */
@@ -67,16 +66,15 @@ const resolutionsOf = ({ group, resolutions }: ResolveMessage): GroupResolutions
 
 const scratch = new ByteWriter();
 
-/** The result is valid until the next call. */
 const encoded = <T>(value: T, encode: (value: T, to: ByteWriter) => void): Uint8Array => {
   scratch.reset(64 * 1024);
   encode(value, scratch);
-  return scratch.view();
+  return scratch.view().slice();
 };
 
 /** Returns the calls of each other node. */
 export const txnCaller = (peers: PeerCalls): ((nodeId: string) => MemberTxnCalls) => {
-  const call = protobufCaller(PEER_CALLS.transactions, peers, codecOf);
+  const call = protobufCaller(PEER_CALLS.transactions, peers);
   return (nodeId) => ({
     async prepare({ group, attempt, txn, mayWait, holdsLocks, holder = '', identity, timeoutMs }) {
       const request = {
@@ -87,9 +85,11 @@ export const txnCaller = (peers: PeerCalls): ((nodeId: string) => MemberTxnCalls
         holdsLocks,
         holder,
         timeoutMs,
-        clientId: identity?.clientId ?? '',
-        sequence: BigInt(identity?.sequence ?? 0),
-        ageMs: BigInt(identity?.ageMs ?? 0),
+        ...(identity && {
+          clientId: identity.clientId,
+          sequence: BigInt(identity.sequence),
+          ageMs: BigInt(identity.ageMs),
+        }),
       };
       const vote = await call(nodeId, 'prepare', request, timeoutMs + RESPONSE_SLACK_MS);
       if (vote.isBusy) return 'busy';
@@ -136,10 +136,9 @@ export const txnHandler = (calls: MemberTxnCalls): CallHandler =>
         const identity = clientId
           ? { clientId, sequence: Number(sequence), floor: 0, ageMs: Number(ageMs) }
           : undefined;
+        const part = { group: asGroupId(group), attempt: attemptOf(attempt), txn: decodeTxn(new ByteReader(txn)) };
         const vote = await calls.prepare({
-          group: asGroupId(group),
-          attempt: attemptOf(attempt),
-          txn: decodeTxn(new ByteReader(txn)),
+          ...part,
           mayWait,
           holdsLocks,
           holder: holder || undefined,
@@ -148,7 +147,7 @@ export const txnHandler = (calls: MemberTxnCalls): CallHandler =>
         });
         if (vote === 'decided') return { isDecided: true };
         if (vote === 'busy') return { isBusy: true };
-        const verdict = encoded(vote.verdict, encodeVerdict).slice();
+        const verdict = encoded(vote.verdict, encodeVerdict);
         const expiresAtMs = 'expiresAtMs' in vote.verdict ? BigInt(vote.verdict.expiresAtMs!) : undefined;
         return { term: BigInt(vote.term), index: BigInt(vote.index), verdict, sizeBytes: vote.bytes, expiresAtMs };
       },
@@ -180,5 +179,4 @@ export const txnHandler = (calls: MemberTxnCalls): CallHandler =>
       listContendedKeys: async () => ({ keys: [...(await calls.contendedKeys())] }),
     },
     'This node does not know that call of a transaction.',
-    codecOf,
   );

@@ -24,8 +24,9 @@ export const linkBroken = async (sim: Simulation, rng: Rng): Promise<void> => {
   const ends = rng.shuffle(sim.hosts).slice(0, 2) as [string, string];
   const [from, to] = ends;
   const isBothWays = rng.chance(0.5);
-  // Otherwise the leaders would leave the ends of the link, and the watches would need no relay.
-  for (const { parts } of sim.nodes) keepLeading(parts!);
+  // Otherwise the leaders would leave the ends of the link, and the watches would need no relay. But the calls
+  // of a transaction take no relay, so with its leaders at both ends it stays in doubt, and a watch rightly waits for it.
+  if (!sim.profile.has.crossGroup) for (const { parts } of sim.nodes) keepLeading(parts!);
   const watchers = [...ends, ...ends].map((nodeId) => sim.transactions!.newWatcher(nodeId, rng.fork()));
   await Promise.all(watchers.slice(0, 2).map((watcher) => watcher.catchUp(PROGRESS_MS, 'before the link breaks')));
 

@@ -1,5 +1,5 @@
 // The health banner: the overall status, then each problem with its start time and advice.
-import { summarize } from '../src/core/health/reports/cluster-summary.js';
+import { isSwitching, summarize } from '../src/core/health/reports/cluster-summary.js';
 import type { Problem } from '../src/ports/monitoring.js';
 import { duration, time } from './format.js';
 import type { Model } from './model.js';
@@ -37,7 +37,7 @@ export const HealthBanner = ({ model, isShort }: { readonly model: Model; readon
   // An ID ends with the node that has the problem.
   const problems = [...Map.groupBy(report.problems, ({ id }) => id.replace(/@[^@]*$/, ''))];
   const starting = report.nodes.flatMap(({ nodeId, report: own }) =>
-    own === undefined || own.reasons.length === 0
+    own === undefined || own.reasons.length === 0 || isSwitching(own)
       ? []
       : [`${nodeId}: ${own.isCatchingUp ? 'The node is starting or catching up' : own.reasons.join('; ')}`],
   );

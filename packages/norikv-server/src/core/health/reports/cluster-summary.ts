@@ -13,7 +13,7 @@ export interface ClusterSummary {
 
 const PROGRESS = { mood: 'warn', headline: 'Work in progress' } as const;
 
-const isSwitching = (report: NodeReport | undefined): boolean =>
+export const isSwitching = (report: NodeReport | undefined): boolean =>
   report?.split?.phase === 'restarting' || report?.isSealed === true;
 
 export const summarize = (cluster: Cluster): ClusterSummary => {

@@ -28,7 +28,7 @@ import { ReplayMonitor } from '../core/monitoring/replay-monitor.js';
 import type { Router } from '../core/requests/router.js';
 import type { KvService } from '../core/service/kv-service.js';
 import type { ClusterClock } from '../core/time/cluster-clock.js';
-import { asGroupId, type GroupId, META_GROUP, SHARD_COUNT } from '../domain/cluster/groups.js';
+import { type GroupId, META_GROUP, SHARD_COUNT } from '../domain/cluster/groups.js';
 import { hostOf, type MemberId, workerNumberOf } from '../domain/cluster/hosts.js';
 import { shardBounds } from '../domain/cluster/shard-bounds.js';
 import { hexToBytes } from '../domain/codec/hex.js';
@@ -336,7 +336,8 @@ export class NodeHealth {
   /** The number of shards whose groups have state on this node. */
   activeShards(): number {
     const { cluster, opened } = this.#deps.parts;
-    return cluster?.groupOfShard.filter((group) => opened?.store.isActive(asGroupId(group))).length ?? 0;
+    const bounds = shardBounds(cluster?.groupOfShard ?? NO_GROUPS, (group) => opened?.store.isActive(group) === true);
+    return bounds.reduce((sum, bound, at) => (at % 2 === 0 ? sum - bound : sum + bound), 0);
   }
 
   clusterMap(): ClusterSnapshot {

@@ -32,11 +32,18 @@ export function* rateFindings(input: HealthInput, earlier: HealthInput): Generat
   const refusals = ((now.overloadRefusals ?? 0) - (before.overloadRefusals ?? 0)) / seconds;
   if (refusals >= REFUSALS_PER_SECOND) yield { kind: 'overloaded', perSecond: refusals };
 
-  const writes = now.writes.map((total, shard) => total - before.writes[shard]!);
-  const all = sum(writes);
-  const most = Math.max(...writes);
+  let all = 0;
+  let most = 0;
+  let shard = 0;
+  for (let at = 0; at < now.writes.length; at++) {
+    const writes = now.writes[at]! - before.writes[at]!;
+    all += writes;
+    if (writes <= most) continue;
+    most = writes;
+    shard = at;
+  }
   if (all / seconds >= HOT_WRITES_PER_SECOND && most >= HOT_SHARE * all) {
-    yield { kind: 'shardHot', shard: writes.indexOf(most), perSecond: most / seconds, share: most / all };
+    yield { kind: 'shardHot', shard, perSecond: most / seconds, share: most / all };
   }
 
   const responses = sum(now.responses.values()) - sum(before.responses.values());

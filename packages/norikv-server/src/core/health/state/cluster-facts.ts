@@ -40,7 +40,8 @@ export const placedGroups = (map: ClusterSnapshot, groupOfShard: Readonly<Uint16
   const memberAt = (position = 0): MemberId | undefined => map.stores[position - 1]?.nodeId;
   const groups = new Map<number, PlacedGroup & { shards: number }>();
   let end = 0;
-  for (const [shard, count] of map.replicaCounts.entries()) {
+  for (let shard = 0; shard < map.replicaCounts.length; shard++) {
+    const count = map.replicaCounts[shard]!;
     const id = groupOfShard[shard] ?? shard;
     end += count;
     groups.getOrInsertComputed(id, () => ({

@@ -154,7 +154,7 @@ describe.each(['spread', 'auto'])('with leader-placement %s', (placement) => {
 
   test('transactions that queue for a busy key do not lock their other keys meanwhile', async () => {
     const sold = keyIn(2, 'sold:');
-    const sale = () => ({ writes: [putOf(keyIn(1, 'ticket:'), ''), incrementOf(sold), putOf(keyIn(3, 'row:'), '')] });
+    const sale = () => ({ writes: [putOf(keyIn(1, 'ticket:'), ''), putOf(sold, ''), putOf(keyIn(3, 'row:'), '')] });
     const load = saturate(sale);
     await pass(500);
     expect(await load.during(count(cluster.nodes.n1, 'ticket:'))).toBeLessThanOrEqual(3);
@@ -163,7 +163,7 @@ describe.each(['spread', 'auto'])('with leader-placement %s', (placement) => {
 
   test('the locker of one busy key passes the queue of another', async () => {
     const [lock, sold] = [keyIn(1, 'lock:'), keyIn(2, 'sold:')];
-    const writes = () => [incrementOf(sold), putOf(keyIn(3, 'row:'), '')];
+    const writes = () => [putOf(sold, ''), putOf(keyIn(3, 'row:'), '')];
     const load = saturate(() => ({ writes: writes() }));
     const fenced = [1, 2, 3].map(() => run({ writes: [putOf(lock, ''), ...writes()] }));
     await pass(150);

@@ -74,7 +74,7 @@ describe('an empty node with the ID of a lost one', OPTIONS, () => {
     expect(await cluster.keys('n3')).toEqual([...KEYS, 'd']);
   });
 
-  test('is not ready, and is reported as a missing voter, while it copies the data', async () => {
+  test('is not ready, and its groups count as under-replicated, while it copies the data', async () => {
     await bootstrap();
     await cluster.put(
       'n1',
@@ -83,7 +83,8 @@ describe('an empty node with the ID of a lost one', OPTIONS, () => {
     for (const from of ['n1', 'n2']) cluster.wires.limit(from, 'n3', 4_000);
     wipe('n3');
     const problems = () => ['n1', 'n2'].flatMap((id) => node(id).service!.status().problems);
-    await cluster.until(() => problems().some(({ message }) => /n3 is not yet a voter/.test(message)));
+    await cluster.until(() => problems().some(({ message }) => /n3 is catching up/.test(message)));
+    expect(problems().map(({ code }) => code)).toContain('FEW_COPIES');
     await cluster.until(() => /does not vote yet/.test(node('n3').service!.status().reasons.join()));
     expect(await cluster.keys('n1')).toHaveLength(103);
     cluster.wires.release();

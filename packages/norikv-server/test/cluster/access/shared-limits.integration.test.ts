@@ -224,7 +224,9 @@ test('health warns before a limit is full, and names no user (rule 28)', async (
   const warnings = () => service.status().problems.filter(({ code }) => code === 'LIMIT_NEAR');
   for (let i = 0; i < 26; i++) await take('leaky', i);
   await cluster.until(() => warnings().length > 0);
-  expect(warnings()).toMatchObject([{ message: "Clients hold 81% of the limit 'watches' on this node: 26 of 32." }]);
+  expect(warnings()).toMatchObject([
+    { message: `Clients hold 81% of the limit 'watches' on node ${service.status().nodeId}: 26 of 32.` },
+  ]);
   expect(logs.join()).toContain('norikv top --keys');
 });
 

@@ -109,5 +109,11 @@ const deferTests = (testFile: string): Patch => {
  */
 export const buildTest = (outfile: string, patches: readonly Patch[], testFile: string): Promise<void> => {
   const define = { 'import.meta.url': JSON.stringify(pathToFileURL(testFile)) };
-  return bundle({ entryPoints: [testFile], outfile, external: ['vitest'], define }, [...patches, deferTests(testFile)]);
+  const alias = {
+    'fast-check': fileURLToPath(new URL('../../../../test/runner/seeded-fast-check.ts', import.meta.url)),
+  };
+  return bundle({ entryPoints: [testFile], outfile, external: ['vitest'], define, alias }, [
+    ...patches,
+    deferTests(testFile),
+  ]);
 };

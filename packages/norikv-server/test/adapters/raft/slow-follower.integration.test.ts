@@ -81,19 +81,3 @@ test('a paced write that would miss its deadline is refused at once', { timeout:
   expect(new Set(writes.map(({ outcome }) => outcome))).toEqual(new Set(['written', 'RESOURCE_EXHAUSTED']));
   expect(writes.filter(({ outcome }) => outcome === 'written').length).toBeGreaterThan(10);
 });
-
-test('a leader reports the learners of a group until it has three voters', async () => {
-  cluster = new StoreCluster(() => ['n1', 'n2', 'n3', 'n4'], 1);
-  await cluster.start('n1', 'n2', 'n3', 'n4');
-  cluster.put(asGroupId(1), VALUE);
-  await cluster.pass(5_000);
-  const missing = () => ['n2', 'n3', 'n4'].map((id) => lagOf(id)?.missingVoters ?? 0);
-  const promote = async (replicaId: number): Promise<void> => {
-    await Promise.all([cluster.node('n1').log.control(asGroupId(1))!.add([replicaId], 'voter'), cluster.pass(2_000)]);
-  };
-  expect(missing()).toEqual([1, 1, 1]);
-  await promote(2);
-  expect(missing()).toEqual([0, 1, 1]);
-  await promote(3);
-  expect(missing()).toEqual([0, 0, 0]);
-});

@@ -94,13 +94,16 @@ test.each(CASES)('a leader gives way and stays away while the network loses %s: 
   const healthy = except(leader);
   expect(Math.max(await writeAll(healthy[0]), await writeAll(healthy[1]))).toBeLessThan(limitMs);
   await run(2_000);
-  await expectSteadyWrites(healthy, 14);
-  expect(ledBy(leader)).toEqual([]);
+  await expectSteadyWrites(healthy, 7);
   expect(
     problemsOf(leader)
       .match(/NOT_LEADING.*/g)
       ?.join(),
   ).toMatch(cause);
+  await expectSteadyWrites(healthy, 7);
+  expect(ledBy(leader)).toEqual([]);
+  // A new connection that carries only small frames ends the impairment. The node then still lacks the entries.
+  expect(problemsOf(leader)).toMatch(/NOT_LEADING|REPLICA_BEHIND/);
   cluster.net.unblock();
   await cluster.until(() => impaired().length === 0);
   if (layout.leaderPlacement === 'spread') await cluster.until(() => ledBy(leader).length > 0);

@@ -85,9 +85,10 @@ function* lags({ facts: { reports, monotonicMs }, members }: Evidence): Generato
     const isPaced = all.some(({ behind }) => behind?.some((each) => each.peer === peer && each.isPaced));
     const isStuck = monotonicMs - progressMs >= RESTART_MS;
     const isSilent = stage === 'silent';
-    const hasBrokenLink = all.some(({ findings }) =>
-      findings?.some((each) => each.kind === 'linkBroken' && each.peer === peer),
-    );
+    // Catching up does not explain a fault of the network.
+    const hasBrokenLink =
+      all.some(({ findings }) => findings?.some((each) => each.kind === 'linkBroken' && each.peer === peer)) ||
+      reports.get(peer)?.findings?.some((each) => each.kind === 'impaired' && each.reason === 'link');
     if (isReturning && !isStuck && !hasBrokenLink) yield { kind: 'catchingUp', peer, bytes, isPaced, isSilent };
     else if (!isSilent) yield { kind: 'behind', peer, bytes, isPaced, isStuck };
   }

@@ -56,13 +56,15 @@ describe('a node that is away', () => {
     expect(listed(stateAfter(20, () => three({ node: { state: 'suspect' } })))).toEqual([]);
   });
 
-  test('again and again is flapping, which does not hide that it is dead', () => {
+  test('again and again is flapping, unless it is dead or was stopped', () => {
     const flapping = (last) => stateAfter(80, (s) => three(s > 70 ? last : s % 20 < 10 ? {} : 'suspect'));
     expect(shown(flapping('suspect'))).toEqual([expect.stringMatching(/^warning: Node n3 is flapping.* 4 times/)]);
-    expect(shown(flapping('dead'))).toEqual([
-      expect.stringMatching(/^critical: Node n3 is unr/),
-      expect.stringContaining('flapping'),
-    ]);
+    expect(shown(flapping('dead'))).toEqual([expect.stringMatching(/^critical: Node n3 is unr/)]);
+    expect(shown(flapping('left'))).toEqual(['planned: Node n3 was stopped and has not rejoined.']);
+  });
+
+  test('after a clean stop gets no advice about a lost disk', () => {
+    expect(shown(stateAfter(70, () => three('left')))).toEqual([expect.not.stringContaining('disk')]);
   });
 });
 
@@ -77,6 +79,11 @@ describe('a lost quorum', () => {
     expect(listed(state).sort()).toEqual(
       ['NODE_AWAY', 'NODE_AWAY', 'NO_LEADER', 'WRITES_REFUSED'].map((code) => `critical ${code}`),
     );
+  });
+
+  test('explains why the survivor does not lead, if the others are down', () => {
+    const deposed = { ready: false, ...found({ kind: 'impaired', reason: 'quorum', detail: 'it hears nobody' }) };
+    expect(shown(stateAfter(20, () => three('dead', deposed, 'dead')))).toEqual([expect.stringContaining('Start the')]);
   });
 
   test('asks for patience while the nodes start, and for a look at the firewall only later', () => {

@@ -92,8 +92,10 @@ const TEXTS: { readonly [Each in Kind]: (figures: Findings[Each], subject: Subje
   ],
   nodeAway: ({ peer, state }) => [
     `Node ${hostOf(peer)} ${state === 'left' ? 'was stopped and has not rejoined' : 'is unreachable'}.`,
-    'Restart the node, and check its host if that fails. If its disk is lost, start it with an empty data directory, or ' +
-      `decommission it. ${ASK}`,
+    state === 'left'
+      ? `Restart the node, or decommission it if it is not to return. ${ASK}`
+      : 'Restart the node, and check its host if that fails. If its disk is lost, start it with an empty data directory, ' +
+        `or decommission it. ${ASK}`,
   ],
   workerAway: ({ peer }) => [
     `Worker ${workerNumberOf(peer)} of node ${hostOf(peer)} is unreachable.`,

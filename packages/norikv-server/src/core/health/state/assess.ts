@@ -3,7 +3,7 @@ import { FAILOVER_MS } from '../../../domain/timing.js';
 import type { Severity } from '../../../ports/monitoring.js';
 import type { ClusterFacts } from './cluster-facts.js';
 import { followMembers, isCatchingUp } from './member-history.js';
-import { type Finding, isKnown, keyOf, peerOf, ruleOf } from './problem-kinds.js';
+import { consequencesOf, type Finding, isKnown, keyOf, peerOf, ruleOf } from './problem-kinds.js';
 import { type Evidence, verdictsOn } from './verdicts.js';
 import { VoterCounts } from './voter-counts.js';
 
@@ -95,7 +95,7 @@ const relate = (all: readonly Candidate[]): void => {
     const { kind } = effect.finding;
     const causesBy = (relation: 'explains' | 'explainsAll'): Candidate[] =>
       all
-        .filter(({ finding }) => ruleOf(finding)[relation]?.includes(kind))
+        .filter(({ finding }) => consequencesOf(finding, relation).includes(kind))
         .map(settle)
         .filter((cause) => cause.severity === 'planned' || rankOf(cause) >= rankOf(effect));
     const some = causesBy('explains').filter(({ blamed }) => blamed.some((id) => effect.blamed.includes(id)));

@@ -19,7 +19,7 @@ interface Rule<Figures> {
   /** The consequences of this kind, if they blame the same members. */
   readonly explains?: readonly Kind[];
   /** Its consequences on any member. */
-  readonly explainsAll?: readonly Kind[];
+  readonly explainsAll?: readonly Kind[] | ((figures: Figures) => readonly Kind[]);
 }
 
 /** A suspected node counts as dead after this long. */
@@ -31,6 +31,7 @@ const LAG: readonly Kind[] = ['catchingUp', 'behind'];
 /** What catching up does to a node. */
 const STRAIN: readonly Kind[] = ['loopBlocked', 'diskSlow', 'writesStall', 'coresIdle', 'impaired', 'snapshotPaced'];
 const OUTAGE: readonly Kind[] = ['nodeAway', 'workerAway', 'noMajority', 'logCheck', ...SHORTFALL, ...LAG];
+const NO_QUORUM: readonly Kind[] = [...OUTAGE, 'flaps', 'keysLocked', 'requestsFail', 'receiving'];
 
 const criticalIf = (holds: boolean): Severity => (holds ? 'critical' : 'warning');
 const plannedAtFirst = (isExpected: boolean, lastedMs: number): Severity =>
@@ -38,7 +39,13 @@ const plannedAtFirst = (isExpected: boolean, lastedMs: number): Severity =>
 const [severity, scope] = ['critical', 'cluster'] as const;
 
 const RULES: { readonly [Each in Kind]: Rule<Findings[Each]> } = {
-  noQuorum: { code: 'NO_LEADER', severity, explainsAll: [...OUTAGE, 'keysLocked', 'requestsFail', 'receiving'] },
+  noQuorum: {
+    code: 'NO_LEADER',
+    severity,
+    // While running nodes are out of contact, an impairment may name the reason.
+    explainsAll: ({ down, lacksContact }) =>
+      down.length > 0 && !lacksContact ? [...NO_QUORUM, 'impaired'] : NO_QUORUM,
+  },
   nodeAway: {
     code: 'NODE_AWAY',
     severity: ({ state, replaceAfterMs }, lastedMs) =>
@@ -166,6 +173,11 @@ const RULES: { readonly [Each in Kind]: Rule<Findings[Each]> } = {
 export const isKnown = ({ kind }: { readonly kind: string }): boolean => Object.hasOwn(RULES, kind);
 
 export const ruleOf = ({ kind }: Finding): Rule<Finding> => RULES[kind] as Rule<Finding>;
+
+export const consequencesOf = (finding: Finding, relation: 'explains' | 'explainsAll'): readonly Kind[] => {
+  const kinds = ruleOf(finding)[relation] ?? [];
+  return typeof kinds === 'function' ? kinds(finding) : kinds;
+};
 
 export const codeOf = (finding: Finding): string => (finding.kind === 'quoted' ? finding.code : ruleOf(finding).code);
 

@@ -74,7 +74,9 @@ function* absences({ facts: { nodes, replaceAfterMs }, members }: Evidence): Gen
       yield { kind: 'nodeAway', peer: main.nodeId, state: stateOf(main), replaceAfterMs, blamed };
     } else for (const worker of away) yield { kind: 'workerAway', peer: worker.nodeId, state: stateOf(worker) };
     const times = Math.min(...blamed.map((id) => members.get(id)!.failuresMs.length));
-    if (times >= FLAPS) yield { kind: 'flaps', peer: main.nodeId, times, blamed };
+    // A node that has stopped or died has that problem instead.
+    const isGone = away.length === workers.length && stateOf(main) !== 'suspect';
+    if (times >= FLAPS && !isGone) yield { kind: 'flaps', peer: main.nodeId, times, blamed };
   }
 }
 
@@ -111,8 +113,8 @@ function* quorums(evidence: Evidence): Generator<Verdict> {
       kind: 'noQuorum',
       groups: lost.length,
       shards,
-      down: distinctHosts(down),
-      starting: distinctHosts(starting),
+      down: distinctHosts(down).toSorted(),
+      starting: distinctHosts(starting).toSorted(),
       lacksContact,
       blamed,
     };

@@ -13,7 +13,7 @@ import { ONLY_GROUP } from '../../../src/domain/cluster/split-state.js';
 import type { Command } from '../../../src/domain/kv/command.js';
 import type { TxnWrite } from '../../../src/domain/kv/txn.js';
 import type { DecideStep } from '../../../src/domain/txn/step.js';
-import { nameOf, type TxnStep } from '../../../src/domain/txn/step.js';
+import { type AttemptId, nameOf, type TxnStep } from '../../../src/domain/txn/step.js';
 import type { TxnTable } from '../../../src/domain/txn/txn-table.js';
 import type { EntryPosition } from '../../../src/ports/replicated-log.js';
 import type { ApplyStorage } from '../../../src/ports/storage.js';
@@ -112,9 +112,15 @@ const keysOf = (commands: readonly Command[], timeMs: number): Pick<ObservedEntr
 const verdictOf = (result: ApplyResult) =>
   typeof result === 'object' && 'verdict' in result ? result.verdict : undefined;
 
+/** The tables of a released build have other keys. */
+const ofAttempt = <Item extends { readonly attempt: AttemptId }>(
+  table: ReadonlyMap<unknown, Item>,
+  attempt: AttemptId,
+): Item | undefined => table.values().find((item) => nameOf(item.attempt) === nameOf(attempt));
+
 /** A later attempt of a committed request gets the first one's result. It leaves no record, so its parts abort. */
 const isRepeat = ({ attempt, votes }: DecideStep, { records }: TxnTable): boolean =>
-  votes.some(({ verdict }) => verdict.ok && verdict.writes.length > 0) && !records.has(nameOf(attempt));
+  votes.some(({ verdict }) => verdict.ok && verdict.writes.length > 0) && !ofAttempt(records, attempt);
 
 const stepsOf = (
   { term, index }: EntryPosition,
@@ -131,7 +137,7 @@ const stepsOf = (
       version: { term, index },
       keys: keysOf([command], timeMs).named,
       writes: new Map(writes.map((write) => [textOf(write.key), kindAt(write, timeMs)])),
-      changes: (parts.get(nameOf(command.step.attempt))?.writes ?? []).map(({ kind, key, value, ...rest }) => ({
+      changes: (ofAttempt(parts, command.step.attempt)?.writes ?? []).map(({ kind, key, value, ...rest }) => ({
         ...{ kind, key: textOf(key), value: kind === 'put' ? textOf(value) : '', expiresAtMs: rest.expiresAtMs },
         version: { term: rest.version.term, index: rest.version.index },
       })),

@@ -46,7 +46,7 @@ export const CI_RUNS = runsOf({
   ioErrors: 33,
   'ageing,oneNode': 34,
   viewSchedules: 35,
-  'stoppedClocks,oneGroup': 36,
+  'stoppedClocks,oneGroup': 45,
   'splits,crossGroup,watches': 37,
   'splits,rangeDeletes': 38,
   emptiedReplicas: 39,

@@ -51,7 +51,7 @@ export const statusCommand = (): Command =>
       }
       if (flags.skipRestartCheck) throw usageFailure('--skip-restart-check needs --safe-to-stop');
       const given = await queryAll(session);
-      const results = flags.cluster ? await queryCluster(session, given) : given;
+      const results = await renewed(session, flags.cluster ? await queryCluster(session, given) : given);
       if (session.output === 'json') await writeJson(results.map(resultObject));
       else {
         const sections = results.filter((result) => 'status' in result || results.length > 1).map(resultText);
@@ -114,9 +114,19 @@ const queryAll = async (session: SessionOptions): Promise<NodeResult[]> => {
   return Promise.all(endpoints.map(query));
 };
 
+/** A node that does not respond has made the command wait. The others may have noticed its absence meanwhile. */
+const renewed = async (session: SessionOptions, results: NodeResult[]): Promise<NodeResult[]> => {
+  if (results.every((result) => 'status' in result)) return results;
+  const renew = async (result: NodeResult): Promise<NodeResult> =>
+    'code' in result ? result : (await queryAll({ ...session, endpoints: [result.endpoint] }))[0]!;
+  return Promise.all(results.map(renew));
+};
+
 /** One result for each node. It prefers a given endpoint, because an advertised address may be out of reach. */
 export const queryCluster = async (session: SessionOptions, known?: NodeResult[]): Promise<NodeResult[]> => {
-  const [view, given] = await Promise.all([readView(session), known ?? queryAll(session)]);
+  const given = known ?? (await queryAll(session));
+  const responding = given.flatMap((result) => ('status' in result ? result.endpoint : []));
+  const view = await readView(responding.length > 0 ? { ...session, endpoints: responding } : session);
   const query = async (nodeId: string): Promise<NodeResult> => {
     const isOwn = (result: NodeResult): boolean =>
       'status' in result &&
@@ -124,7 +134,9 @@ export const queryCluster = async (session: SessionOptions, known?: NodeResult[]
       Buffer.compare(result.status.clusterId, view.clusterId) === 0;
     // Any worker responds for its node.
     const endpoints = view.stores.flatMap((store) => (hostOf(store.nodeId) === nodeId && store.address) || []);
-    const results = given.some(isOwn) ? given : await queryAll({ ...session, endpoints });
+    const asked = given.filter((result) => isOwn(result) || endpoints.includes(result.endpoint));
+    const others = endpoints.filter((endpoint) => !asked.some((result) => result.endpoint === endpoint));
+    const results = asked.some(isOwn) ? asked : [...asked, ...(await queryAll({ ...session, endpoints: others }))];
     const message = `node ${nodeId} is not at an address that the cluster knows.`;
     const failure = results.find((result) => 'code' in result) ?? { code: 'UNAVAILABLE', message };
     return results.find(isOwn) ?? { endpoint: endpoints[0] ?? '-', ...failure, nodeId };

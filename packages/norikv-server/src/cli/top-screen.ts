@@ -38,7 +38,7 @@ const clock = (atMs: number): string => new Date(atMs).toLocaleTimeString('en-GB
 
 const stateOf = ({ state, leaving, report, workers }: ClusterNode): string => {
   if (state === 'dead' || state === 'left') return 'down';
-  if (report === undefined) return 'no report';
+  if (report === undefined) return state === 'alive' ? 'no report' : 'unreachable';
   const count = workers === undefined ? '' : `, ${workers.length} workers`;
   return `${report.ready ? 'ready' : 'not ready'}${leaving ? ', leaving' : ''}${count}`;
 };

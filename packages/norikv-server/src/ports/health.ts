@@ -114,6 +114,14 @@ export interface ReportedModes {
   readonly auth: string;
 }
 
+export interface Absence {
+  readonly peer: MemberId;
+  /** Absent once the peer is back. */
+  readonly sinceMs?: number | undefined;
+  /** How often it was unreachable in the last ten minutes. */
+  readonly failures: number;
+}
+
 /** What a member knows about itself and its own links. It has no verdict on the cluster. */
 export interface MemberFacts {
   /** Orders the facts of one process. */
@@ -130,6 +138,8 @@ export interface MemberFacts {
   readonly leaderlessShards?: ShardBounds;
   /** The members to which it has no working link, including those that are down. */
   readonly unlinkedMembers?: readonly MemberId[] | undefined;
+  /** The members that it has seen fail or stop. */
+  readonly absences?: readonly Absence[];
   /** The peers that are so far behind that writes would wait for them. */
   readonly behind?: readonly Backlog[];
   /** The rest of the snapshots that it is sending. */

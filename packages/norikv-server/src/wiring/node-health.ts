@@ -237,6 +237,7 @@ export class NodeHealth {
       damagedShards: shardBounds(cluster.groupOfShard, (group) => log.control(group)?.isDamaged === true),
       leaderlessShards: shardBounds(cluster.groupOfShard, (group) => leaderless.has(group)),
       unlinkedMembers: cluster.links?.unlinked,
+      absences: this.cluster.absences,
       behind: log.health
         .peerLag()
         .filter(({ bytes, isLate, isPaced, isAbandoned }) => bytes >= BEHIND_BYTES || isLate || isPaced || isAbandoned)

@@ -105,7 +105,7 @@ test('planned work under writes never shows as a fault, and no report contradict
   expect([...planned]).toEqual(
     expect.arrayContaining([
       'Node n3 was stopped and has not rejoined.',
-      expect.stringMatching(/^Node n3 is (catching up|starting)/),
+      expect.stringMatching(/^Node n3 is (catching up|rejoining)/),
     ]),
   );
 

@@ -1,10 +1,11 @@
 import type { Clock } from 'nori-io';
 import type { MemberId } from '../../domain/cluster/hosts.js';
-import type { MemberFacts } from '../../ports/health.js';
+import type { Absence, MemberFacts } from '../../ports/health.js';
 import type { ClusterSnapshot } from '../../ports/kv.js';
 import type { PeerFacts } from './peer-facts.js';
 import { assess, type ClusterState } from './state/assess.js';
 import { type PlacedGroup, placedGroups } from './state/cluster-facts.js';
+import { absencesIn } from './state/member-history.js';
 
 /** Without news from the map or a peer, a state is reused for this long. */
 const REUSED_MS = 250;
@@ -34,6 +35,10 @@ export class ClusterHealth {
     const last = this.#last;
     const isCurrent = last?.map === clusterMap() && last.revision === peers.revision;
     return isCurrent && clock.monotonic() - last.state.facts.monotonicMs < REUSED_MS ? last.state : this.refresh();
+  }
+
+  get absences(): Absence[] {
+    return absencesIn(this.#last?.state.members ?? new Map());
   }
 
   refresh(): ClusterState {

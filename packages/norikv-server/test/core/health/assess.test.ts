@@ -5,6 +5,7 @@ import { withoutConsequences } from '../../../src/core/health/reports/combined-p
 import { problemsOf } from '../../../src/core/health/reports/problem-lists.js';
 import { assess } from '../../../src/core/health/state/assess.js';
 import { placedGroups, withFindings } from '../../../src/core/health/state/cluster-facts.js';
+import { absencesIn } from '../../../src/core/health/state/member-history.js';
 import { underReplicated } from '../../../src/core/health/state/verdicts.js';
 import { factsOf, obstaclesOf, stateAfter } from './support.js';
 
@@ -63,6 +64,23 @@ describe('a node that is away', () => {
     expect(shown(flapping('left'))).toEqual(['planned: Node n3 was stopped and has not rejoined.']);
   });
 
+  test('has the same start and severity for a viewer that has restarted, and so has its flapping', () => {
+    const seenBy = (factsAt) => ({ absences: absencesIn(stateAfter(80, factsAt).members) });
+    const stopped = seenBy((s) => three(s < 10 ? {} : 'left'));
+    const at = (monotonicMs) => ({ ...three('left', {}, stopped), atMs: 80_000 + monotonicMs, monotonicMs });
+    const state = assess(at(4000), assess(at(0)));
+    expect(problemsOf(state)[0]).toMatchObject({ code: 'NODE_AWAY', sinceMs: 10_000, severity: 'warning' });
+    const flapping = seenBy((s) => three(s % 20 < 10 ? 'suspect' : {}));
+    expect(shown(stateAfter(5, () => three({}, {}, flapping)))).toEqual([
+      expect.stringContaining('Node n3 is flapping'),
+    ]);
+  });
+
+  test('again and again does not take the others for flapping', () => {
+    const state = stateAfter(80, (s) => (s % 20 < 10 ? three('suspect', {}, 'suspect') : three()));
+    expect([listed(state), absencesIn(state.members)]).toEqual([[], []]);
+  });
+
   test('after a clean stop gets no advice about a lost disk', () => {
     expect(shown(stateAfter(70, () => three('left')))).toEqual([expect.not.stringContaining('disk')]);
   });
@@ -91,6 +109,20 @@ describe('a lost quorum', () => {
       shown(stateAfter(seconds, (s) => three(s < 20 ? 'dead' : 'alive', refusing, s < 20 ? 'dead' : 'alive')));
     expect(after(25)).toEqual([expect.stringMatching(/Wait until nodes n2, n3 have started\.$/)]);
     expect(after(90)).toEqual([expect.stringContaining('firewall')]);
+  });
+
+  test('must last by itself beside a node that is down, and blames no firewall for a second crash', () => {
+    const after = (seconds) => shown(stateAfter(seconds, (s) => three('dead', {}, s < 30 ? {} : 'alive')));
+    expect(after(33)).toEqual([expect.stringMatching(/^critical: Node n3 is unreachable/)]);
+    expect(after(34)).toEqual([expect.stringMatching(/no majority.*Start the nodes that are down.*--help\.$/)]);
+    expect(after(37)).toEqual([expect.stringContaining('firewall')]);
+  });
+
+  test('leaves no consequence behind, unless that lasts by itself', () => {
+    const after = (seconds) =>
+      listed(stateAfter(seconds, (s) => (s < 20 ? three('dead', refusing, 'dead') : three({}, refusing))));
+    expect(after(22)).toEqual([]);
+    expect(after(24)).toContain('critical WRITES_REFUSED');
   });
 
   test('is not reported by a node that has only just started', () => {
@@ -139,9 +171,19 @@ describe('a returning node', () => {
 
   test('stays planned work while gossip suspects it, and does not itself blame the nodes that it suspects', () => {
     const suspected = (s) => (s < 55 ? returning(() => 9)(s) : three('suspect'));
-    expect(shown(stateAfter(62, suspected))).toEqual(['planned: Node n3 is starting.']);
+    expect(shown(stateAfter(62, suspected))).toEqual(['planned: Node n3 is rejoining.']);
     const slow = { ready: false, isCatchingUp: true };
     expect(listed(stateAfter(40, (s) => (s < 30 ? three({}, slow) : three('suspect', slow, 'suspect'))))).toEqual([]);
+  });
+
+  test('may be declared dead after a clean stop, until it has made no progress for a minute', () => {
+    const severitiesOf = (first, seconds) => {
+      const factsAt = (s) => three(s < 30 ? first : s % 10 < 5 ? 'alive' : 'dead');
+      return withoutConsequences(problemsOf(stateAfter(seconds, factsAt))).map(({ severity }) => severity);
+    };
+    expect([severitiesOf('left', 40), severitiesOf('left', 80)]).toEqual([['planned'], ['planned']]);
+    expect([severitiesOf('left', 100), severitiesOf('dead', 40)]).toEqual([['critical'], ['critical']]);
+    expect(listed(stateAfter(40, (s) => three(s < 30 ? 'left' : s < 32 ? {} : 'dead')))[0]).toBe('critical NODE_AWAY');
   });
 
   test('cannot keep up once it has not gained for a minute', () => {

@@ -25,7 +25,7 @@ export const describeAvailability = (groups: readonly ClusterGroup[]): string =>
 
 /** For a sentence about the cluster, after its subject. */
 export const describeTolerance = (tolerance: number): string => {
-  if (tolerance < 0) return 'has a Raft group without a quorum';
+  if (tolerance < 0) return 'has lost the quorum of one or more Raft groups';
   if (tolerance === 0) return 'survives no further node failure';
   return `survives ${tolerance} node ${tolerance === 1 ? 'failure' : 'failures'}`;
 };

@@ -91,7 +91,7 @@ const TEXTS: { readonly [Each in Kind]: (figures: Findings[Each], subject: Subje
     ),
   ],
   nodeAway: ({ peer, state }) => [
-    `Node ${hostOf(peer)} ${state === 'left' ? 'was stopped and has not rejoined' : 'is unreachable'}.`,
+    `Node ${hostOf(peer)} ${state === 'left' || state === 'restarting' ? 'was stopped and has not rejoined' : 'is unreachable'}.`,
     state === 'left'
       ? `Restart the node, or decommission it if it is not to return. ${ASK}`
       : 'Restart the node, and check its host if that fails. If its disk is lost, start it with an empty data directory, ' +
@@ -115,7 +115,7 @@ const TEXTS: { readonly [Each in Kind]: (figures: Findings[Each], subject: Subje
   ],
   catchingUp: ({ peer, bytes, isPaced, isSilent }) => [
     join(
-      `${NameOf(peer)} is ${isSilent ? 'starting' : 'catching up'}${bytes > 0 ? `, with ${size(bytes)} left` : ''}.`,
+      `${NameOf(peer)} is ${isSilent ? 'rejoining' : 'catching up'}${bytes > 0 ? `, with ${size(bytes)} left` : ''}.`,
       throttled(isPaced),
     ),
     '',
@@ -125,7 +125,9 @@ const TEXTS: { readonly [Each in Kind]: (figures: Findings[Each], subject: Subje
       `${NameOf(peer)} is ${bytes > 0 ? `${size(bytes)} ` : ''}behind its leaders${isStuck ? `, and has not gained on them for ${age(RESTART_MS)}` : ''}.`,
       throttled(isPaced),
     ),
-    isStuck ? `Node ${hostOf(peer)} cannot keep up. Check its disk, network and CPU, or replace it.` : ASK,
+    isStuck
+      ? `Node ${hostOf(peer)} cannot keep up. Check its disk, its CPU, and the speed and MTU of its network, or replace it.`
+      : ASK,
   ],
   receiving: ({ peer, groups, of, bytes }) => [
     join(

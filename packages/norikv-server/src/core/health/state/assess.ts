@@ -3,7 +3,7 @@ import { FAILOVER_MS } from '../../../domain/timing.js';
 import type { Severity } from '../../../ports/monitoring.js';
 import type { ClusterFacts } from './cluster-facts.js';
 import { followMembers, isCatchingUp } from './member-history.js';
-import { consequencesOf, type Finding, isKnown, keyOf, peerOf, ruleOf } from './problem-kinds.js';
+import { consequencesOf, type Finding, isKnown, keyOf, LINGERING, peerOf, ruleOf } from './problem-kinds.js';
 import { type Evidence, verdictsOn } from './verdicts.js';
 import { VoterCounts } from './voter-counts.js';
 
@@ -35,6 +35,8 @@ export interface ClusterState extends Evidence {
   readonly problems: readonly AssessedProblem[];
   /** Of each verdict, including those that are too young to be problems. */
   readonly starts: ReadonlyMap<string, Start>;
+  /** When each of the lingering problems last had a cause. */
+  readonly explainedMs: ReadonlyMap<string, number>;
   readonly firstMs: number;
   readonly isStarting: boolean;
 }
@@ -100,7 +102,9 @@ const relate = (all: readonly Candidate[]): void => {
         .filter((cause) => cause.severity === 'planned' || rankOf(cause) >= rankOf(effect));
     const some = causesBy('explains').filter(({ blamed }) => blamed.some((id) => effect.blamed.includes(id)));
     const isExplained = effect.blamed.every((id) => some.some(({ blamed }) => blamed.includes(id)));
-    [effect.cause] = [...causesBy('explainsAll'), ...(isExplained ? some : [])].sort((a, b) => rankOf(b) - rankOf(a));
+    // An election must not turn the problems that the cluster already has into a lost quorum.
+    const general = causesBy('explainsAll').filter(({ isConfirmed }) => isConfirmed);
+    [effect.cause] = [...general, ...(isExplained ? some : [])].sort((a, b) => rankOf(b) - rankOf(a));
     if (effect.cause?.severity === 'planned') effect.severity = 'planned';
     return effect;
   };
@@ -119,6 +123,7 @@ const relate = (all: readonly Candidate[]): void => {
  * 2. Derive the verdicts on the cluster from those. One is a problem once it has lasted, so that an election is none.
  * 3. Add what the members have found themselves.
  * 4. Relate consequences to their causes, so that an incident has one piece of advice.
+ * 5. A consequence that outlasts its cause is a problem again only once it has lasted by itself.
  */
 export const assess = (given: ClusterFacts, before?: ClusterState): ClusterState => {
   const { atMs, monotonicMs, reports, viewer } = given;
@@ -136,19 +141,19 @@ export const assess = (given: ClusterFacts, before?: ClusterState): ClusterState
     isCatchingUp(members.get(viewer), monotonicMs) && members.values().every(({ stage }) => stage !== 'away');
   const isStarting = !reports.get(viewer)?.ready && (isSlow || monotonicMs - firstMs < STARTING_MS);
   const starts = new Map<string, Start>();
-  const verdicts = verdictsOn(evidence).map(({ blamed, ...finding }): Candidate => {
+  const verdicts = verdictsOn(evidence).map(({ blamed, seenMs = Infinity, ...finding }): Candidate => {
     const id = keyOf(finding);
     const start = before?.starts.get(id) ?? { atMs, monotonicMs, isConfirmed: false };
     starts.set(id, start);
     const lastedMs = monotonicMs - start.monotonicMs;
     const isConfirmed = start.isConfirmed || (lastedMs >= PENDING_MS && !isStarting);
-    const severity = severityOf(finding, lastedMs);
+    const severity = severityOf(finding, Math.max(lastedMs, atMs - seenMs));
     return {
       id,
       finding,
       reporters: [],
       blamed: [...(blamed ?? [peerOf(finding) ?? viewer])],
-      sinceMs: start.atMs,
+      sinceMs: Math.min(start.atMs, seenMs),
       severity,
       isConfirmed,
     };
@@ -156,8 +161,12 @@ export const assess = (given: ClusterFacts, before?: ClusterState): ClusterState
   const all = [...verdicts, ...reported(facts)];
   relate(all);
   for (const { id, isConfirmed } of verdicts) starts.set(id, { ...starts.get(id)!, isConfirmed });
-  const problems = all
-    .filter(({ isConfirmed }) => isConfirmed)
-    .sort((a, b) => rankOf(b) - rankOf(a) || a.sinceMs - b.sinceMs);
-  return { ...evidence, problems, starts, firstMs, isStarting };
+  const explainedMs = new Map(before?.explainedMs.entries().filter(([, ms]) => monotonicMs - ms < PENDING_MS));
+  for (const { id, finding, cause } of all) {
+    if (cause !== undefined && LINGERING.includes(finding.kind)) explainedMs.set(id, monotonicMs);
+  }
+  const isShown = ({ id, isConfirmed, cause }: Candidate): boolean =>
+    isConfirmed && (cause === undefined ? !explainedMs.has(id) : isShown(cause));
+  const problems = all.filter(isShown).sort((a, b) => rankOf(b) - rankOf(a) || a.sinceMs - b.sinceMs);
+  return { ...evidence, problems, starts, explainedMs, firstMs, isStarting };
 };

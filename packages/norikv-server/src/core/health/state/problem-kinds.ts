@@ -32,10 +32,14 @@ const LAG: readonly Kind[] = ['catchingUp', 'behind'];
 const STRAIN: readonly Kind[] = ['loopBlocked', 'diskSlow', 'writesStall', 'coresIdle', 'impaired', 'snapshotPaced'];
 const OUTAGE: readonly Kind[] = ['nodeAway', 'workerAway', 'noMajority', 'logCheck', ...SHORTFALL, ...LAG];
 const NO_QUORUM: readonly Kind[] = [...OUTAGE, 'flaps', 'keysLocked', 'requestsFail', 'receiving'];
+/** These often end a moment after their cause. */
+export const LINGERING: readonly Kind[] = [...SHORTFALL, 'noMajority', 'logCheck', 'peerDisconnected', 'impaired'];
 
 const criticalIf = (holds: boolean): Severity => (holds ? 'critical' : 'warning');
 const plannedAtFirst = (isExpected: boolean, lastedMs: number): Severity =>
   isExpected && lastedMs < RESTART_MS ? 'planned' : 'warning';
+const severityOfAbsence = (state: Verdicts['nodeAway']['state'], lastedMs: number): Severity =>
+  state === 'dead' ? 'critical' : state === 'restarting' ? 'planned' : plannedAtFirst(state === 'left', lastedMs);
 const [severity, scope] = ['critical', 'cluster'] as const;
 
 const RULES: { readonly [Each in Kind]: Rule<Findings[Each]> } = {
@@ -49,14 +53,14 @@ const RULES: { readonly [Each in Kind]: Rule<Findings[Each]> } = {
   nodeAway: {
     code: 'NODE_AWAY',
     severity: ({ state, replaceAfterMs }, lastedMs) =>
-      state === 'dead' || lastedMs >= (state === 'left' ? replaceAfterMs : SUSPECT_CRITICAL_MS)
+      (state === 'left' && lastedMs >= replaceAfterMs) || (state === 'suspect' && lastedMs >= SUSPECT_CRITICAL_MS)
         ? 'critical'
-        : plannedAtFirst(state === 'left', lastedMs),
+        : severityOfAbsence(state, lastedMs),
     explains: [...SHORTFALL, 'peerDisconnected'],
   },
   workerAway: {
     code: 'WORKER_AWAY',
-    severity: ({ state }, lastedMs) => (state === 'dead' ? 'critical' : plannedAtFirst(state === 'left', lastedMs)),
+    severity: ({ state }, lastedMs) => severityOfAbsence(state, lastedMs),
     explains: [...SHORTFALL, 'peerDisconnected'],
   },
   flaps: { code: 'NODE_FLAPS', explains: ['nodeAway', 'catchingUp'] },

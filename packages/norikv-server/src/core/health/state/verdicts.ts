@@ -4,19 +4,23 @@ import { REPLICATION_FACTOR } from '../../../domain/cluster/groups.js';
 import { countHosts, distinctHosts, hostOf, isMainWorker, type MemberId } from '../../../domain/cluster/hosts.js';
 import { crowdsFiveReplicas } from '../../../domain/cluster/zones.js';
 import { NO_KEY } from '../../../ports/encryption.js';
-import type { ReportedModes, Tagged } from '../../../ports/health.js';
+import type { Absence, ReportedModes, Tagged } from '../../../ports/health.js';
 import type { ClusterFacts } from './cluster-facts.js';
-import { isCatchingUp, type MemberHistory, RESTART_MS } from './member-history.js';
+import { absencesIn, isCatchingUp, type MemberHistory, RESTART_MS } from './member-history.js';
 import type { GroupCount, Lack, VoterCounts } from './voter-counts.js';
 
 const FLAPS = 3;
+/** Gossip suspects a node within this time of its crash. Until then, its silence says nothing about the network. */
+const SUSPECTED_MS = 5000;
 
 type Node = ClusterFacts['nodes'][number];
+/** `restarting`: it has begun to start after a clean stop. */
+type AwayState = Node['state'] | 'restarting';
 type Lag = { peer: MemberId; bytes: number; isPaced: boolean };
 
 export interface Verdicts {
-  nodeAway: { peer: MemberId; state: Node['state']; replaceAfterMs: number };
-  workerAway: { peer: MemberId; state: Node['state'] };
+  nodeAway: { peer: MemberId; state: AwayState; replaceAfterMs: number };
+  workerAway: { peer: MemberId; state: AwayState };
   flaps: { peer: MemberId; times: number };
   noQuorum: {
     groups: number;
@@ -41,8 +45,12 @@ export interface Verdicts {
   ledElsewhere: { zone: string; groups: number; cause: 'noNode' | 'noReplica' | 'moving' };
 }
 
-/** `blamed` has the members at fault. Default: the `peer`. */
-export type Verdict = Tagged<Verdicts> & { readonly blamed?: readonly MemberId[] };
+export type Verdict = Tagged<Verdicts> & {
+  /** The members at fault. Default: the `peer`. */
+  readonly blamed?: readonly MemberId[];
+  /** When the first member saw it. */
+  readonly seenMs?: number;
+};
 
 export interface Evidence {
   readonly facts: ClusterFacts;
@@ -54,7 +62,11 @@ const lackingIn = (groups: readonly GroupCount[]): MemberId[] => [
   ...new Set(groups.flatMap(({ lacking }) => [...lacking.keys()])),
 ];
 
-const isContact = (lack: Lack): boolean => lack === 'silent' || lack === 'unlinked';
+const isContact = ({ facts, members }: Evidence, [id, lack]: [MemberId, Lack]): boolean => {
+  const history = members.get(id);
+  const mayBeDown = history?.stage === 'silent' && facts.monotonicMs - history.stageMs < SUSPECTED_MS;
+  return (lack === 'silent' && !mayBeDown) || lack === 'unlinked';
+};
 
 const wantedCopies = ({ nodes, factor }: ClusterFacts): number =>
   Math.min(factor, countHosts(nodes.flatMap(({ nodeId, leaving }) => (leaving ? [] : nodeId))));
@@ -64,16 +76,24 @@ export const underReplicated = ({ facts, counts }: Omit<Evidence, 'members'>): G
   return counts.groups.filter(({ spare, copies }) => spare >= 0 && copies < wanted);
 };
 
-function* absences({ facts: { nodes, replaceAfterMs }, members }: Evidence): Generator<Verdict> {
-  const stateOf = ({ state }: Node): Node['state'] => (state === 'alive' ? 'left' : state);
+function* absences({ facts: { nodes, reports, replaceAfterMs }, members }: Evidence): Generator<Verdict> {
+  const stateOf = ({ nodeId, state }: Node): AwayState =>
+    state === 'alive' || state === 'left' ? 'left' : members.get(nodeId)!.isRestarting ? 'restarting' : state;
+  const witnessed = [...absencesIn(members), ...reports.values().flatMap((each) => each.absences ?? [])];
+  const seen = (id: MemberId): Absence[] => witnessed.filter(({ peer }) => peer === id);
+  const seenMs = (id: MemberId): number => Math.min(...seen(id).flatMap(({ sinceMs }) => sinceMs ?? []));
   for (const workers of Map.groupBy(nodes, ({ nodeId }) => hostOf(nodeId)).values()) {
     const main = workers.find(({ nodeId }) => isMainWorker(nodeId)) ?? workers[0]!;
     const blamed = workers.map(({ nodeId }) => nodeId);
     const away = workers.filter(({ nodeId }) => members.get(nodeId)!.stage === 'away');
     if (away.length === workers.length) {
-      yield { kind: 'nodeAway', peer: main.nodeId, state: stateOf(main), replaceAfterMs, blamed };
-    } else for (const worker of away) yield { kind: 'workerAway', peer: worker.nodeId, state: stateOf(worker) };
-    const times = Math.min(...blamed.map((id) => members.get(id)!.failuresMs.length));
+      const lastMs = Math.max(...blamed.map(seenMs));
+      yield { kind: 'nodeAway', peer: main.nodeId, state: stateOf(main), replaceAfterMs, blamed, seenMs: lastMs };
+    } else {
+      for (const worker of away)
+        yield { kind: 'workerAway', peer: worker.nodeId, state: stateOf(worker), seenMs: seenMs(worker.nodeId) };
+    }
+    const times = Math.min(...blamed.map((id) => Math.max(0, ...seen(id).map(({ failures }) => failures))));
     // A node that has stopped or died has that problem instead.
     const isGone = away.length === workers.length && stateOf(main) !== 'suspect';
     if (times >= FLAPS && !isGone) yield { kind: 'flaps', peer: main.nodeId, times, blamed };
@@ -106,7 +126,7 @@ function* quorums(evidence: Evidence): Generator<Verdict> {
     const isCutOff = (id: MemberId): boolean =>
       facts.reports.get(id)?.findings?.some(({ kind }) => kind === 'cutOff') === true;
     const isOutOfContact = ([id, lack]: [MemberId, Lack]): boolean =>
-      (isContact(lack) || isCutOff(id)) && !down.includes(id) && !starting.includes(id);
+      (isContact(evidence, [id, lack]) || isCutOff(id)) && !down.includes(id) && !starting.includes(id);
     const lacksContact = lost.some(({ lacking }) => lacking.entries().some(isOutOfContact));
     const shards = lost.reduce((sum, group) => sum + group.shards, 0);
     yield {
@@ -122,7 +142,7 @@ function* quorums(evidence: Evidence): Generator<Verdict> {
   const short = underReplicated(evidence);
   if (short.length === 0) return;
   const blamed = lackingIn(short);
-  const lacksContact = short.some(({ lacking }) => lacking.values().some(isContact));
+  const lacksContact = short.some(({ lacking }) => lacking.entries().some((entry) => isContact(evidence, entry)));
   yield { kind: 'fewCopies', groups: short.length, wanted: wantedCopies(facts), lacksContact, blamed };
   const snapshots = [...facts.reports.values()].flatMap((each) => each.snapshots ?? []);
   for (const { nodeId: peer, leaving } of facts.nodes) {

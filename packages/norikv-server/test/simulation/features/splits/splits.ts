@@ -65,8 +65,8 @@ export class Splits {
 
   /** The automatic split may wait for as long as the workload lasts. The operator then splits by hand. */
   async #overrule(): Promise<void> {
-    const defers = ({ parts }: SimulatedNode): boolean =>
-      /several shards/.test(parts?.service.status().split?.reason ?? '');
+    const defers = ({ service }: SimulatedNode): boolean =>
+      /several shards/.test(service?.status().split?.reason ?? '');
     while (!this.isCommitted && !this.#sim.nodes.some(defers)) await this.#sim.pause(100);
     if (this.isCommitted) return;
     this.#sim.count('automatic split deferred');

@@ -18,8 +18,8 @@ import { readPart } from './scan-part.js';
 
 /** Long enough for two elections. After that the caller is better off trying another node. */
 const GATHER_TIMEOUT_MS = LEADER_WAIT_MS;
-/** How long a node may take for its part. It doubles after a slow failure, so that a slow node still completes. */
-const PART_TIMEOUT_MS = 1_000;
+/** How long another worker of this node may take for a part, before the leaders are asked and that worker is avoided. */
+const DELEGATED_MS_MAX = 1_000;
 /** A member that has not responded for so long may be frozen, and its groups may have a new leader. */
 const OVERDUE_MS = 250;
 const ROUND_MIN_MS = 25;
@@ -39,6 +39,9 @@ export type PartTemplate = Omit<PartRequest, 'groups' | 'timeoutMs' | 'indexes'>
  *
  * A group is not requested again while a request for it is in flight and not overdue: under load, that would only add
  * work. Stale reads are the exception, because another replica can serve them instead of the slow one.
+ *
+ * A leader gets all the time that is left. It waits for the locks that precede its barrier, and a repeated request would
+ * wait for newer ones.
  */
 export class ScanGathering {
   readonly #parts: Part[] = [];
@@ -50,8 +53,6 @@ export class ScanGathering {
   readonly #coverage: ScanCoverage;
   /** The nodes with a request in flight, possibly including this one. */
   readonly #inFlight = new Map<string, { readonly groups: GroupSet; readonly sentMs: number }>();
-  /** Timeouts that have grown beyond {@link PART_TIMEOUT_MS}, by node. */
-  readonly #timeoutsMs = new Map<string, number>();
   readonly #untilMs: number;
   #lastError: NodeError | undefined;
   /** The nodes that have responded with `CORRUPTION`. One that does so again was the only choice for its group. */
@@ -130,25 +131,24 @@ export class ScanGathering {
   #requestFrom(nodeId: string, groups: GroupSet, indexes: readonly ReadIndex[] = [], onTimeout?: () => void): void {
     const { peers, clock } = this.#context;
     const sentMs = clock.monotonic();
-    const timeoutMs = Math.ceil(Math.min(this.#timeoutsMs.get(nodeId) ?? PART_TIMEOUT_MS, this.#untilMs - sentMs));
+    const timeoutMs = Math.ceil(Math.min(onTimeout ? DELEGATED_MS_MAX : GATHER_TIMEOUT_MS, this.#untilMs - sentMs));
     if (timeoutMs <= 0) return;
     const request = encodePartRequest({ ...this.#template, groups, timeoutMs, indexes });
     const response = peers.scanPart(nodeId, request, timeoutMs);
     response.catch(() => {
-      const waitedMs = clock.monotonic() - sentMs;
-      if (waitedMs > timeoutMs / 2) this.#timeoutsMs.set(nodeId, 2 * timeoutMs);
-      if (waitedMs >= OVERDUE_MS) onTimeout?.();
+      if (clock.monotonic() - sentMs >= OVERDUE_MS) onTimeout?.();
     });
     this.#track(nodeId, groups, response.then(decodePartResponse));
   }
 
   /** This node may have become the leader of an open group since the scan began. */
   #readLocally(): void {
-    const { peers, router } = this.#context;
+    const { peers, router, clock } = this.#context;
     if (this.#inFlight.has(peers.nodeId)) return;
     const groups = GroupSet.ofSize(router.groupCount);
     for (const group of this.#coverage.open) groups.add(group);
-    const part = readPart({ ...this.#template, groups, timeoutMs: PART_TIMEOUT_MS }, this.#context);
+    const timeoutMs = Math.ceil(this.#untilMs - clock.monotonic());
+    const part = readPart({ ...this.#template, groups, timeoutMs }, this.#context);
     this.#track(peers.nodeId, groups, part);
   }
 
@@ -259,7 +259,7 @@ export class ScanGathering {
     const silent = [...this.#inFlight.keys()].filter((nodeId) => nodeId !== this.#context.peers.nodeId);
     const why =
       silent.length > 0 ? `no response from ${silent.join(', ')}` : (this.#lastError?.message ?? 'no leader was found');
-    const which = `${count} of the Raft groups, including group ${first}, could not be read in time: ${why}`;
+    const which = `${count} of the Raft groups, including group ${first}, could not be read in time: ${why.replace(/\.$/, '')}`;
     const options = this.#lastError === undefined ? {} : { cause: this.#lastError };
     return this.#context.clock.monotonic() >= this.#query.deadlineMs
       ? new NodeError('DEADLINE_EXCEEDED', `The deadline passed before the page was complete: ${which}.`, options)

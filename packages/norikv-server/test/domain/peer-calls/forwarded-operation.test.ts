@@ -160,6 +160,18 @@ test('a commit in a view keeps its view and ranges, in a fixed encoding', () => 
 });
 
 test.each([
+  ['a plain transaction', {}, '09000006ac0203016302010000000101016b'],
+  ['a commit in a view', { view: bytes('v') }, '09000006ac020501630201000a1a05080212016b320176'],
+])('%s with a home has a fixed encoding', (_name, fields, hex) => {
+  const txn = { checks: [], reads: [], writes: [{ kind: 'delete', key: bytes('k') }], ...fields };
+  const identity = { clientId: 'c', sequence: 2, floor: 1, ageMs: 0 };
+  const request = { timeoutMs: 9, operation: { kind: 'txn', txn, identity, home: 300 } };
+  const golden = new Uint8Array(Buffer.from(hex, 'hex'));
+  expect(encodeForwarded(request)).toEqual(golden);
+  expect([decodeForwarded(golden), isForwardedRead(golden)]).toEqual([request, false]);
+});
+
+test.each([
   [{ reason: 'changed' }, '0106080200'],
   [{ reason: 'bounds', expiresAtMs: 7 }, '01060202000007'],
 ])('the rejection %j has a fixed encoding', (fields, hex) => {

@@ -186,7 +186,76 @@ describe('a read of busy keys', () => {
   });
 });
 
+describe('a function whose later reads keep conflicting', () => {
+  const open = async (some, via, run, contended) => {
+    const { view, reads } = await c.settle(read(some, via, { openView: 'transaction', run, contended }));
+    return { view, reads };
+  };
+
+  test.each([
+    ['spread', 'get'],
+    ['gather', 'scan'],
+  ])('finishes in its third run (%s, %s)', async (placement, kind) => {
+    await launch(placement);
+    c.setRoundTrip(20);
+    await keepPutting(keys.slice(1), 20);
+    const via = c.leaderOf(1);
+    const ends = [];
+    for (const run of [1, 2, 3]) {
+      const { view } = await open([keys[0]], via, run, run > 1 ? utf8(keys[1]) : undefined);
+      await c.pass(50);
+      const later = kind === 'get' ? read(keys.slice(1), 'n2', { view }) : c.page({ view, prefix: utf8('k') }, 'n2');
+      ends.push(await c.settle(later.then(() => 'read').catch(({ code }) => code)));
+    }
+    expect(ends).toEqual(['CONFLICT', 'CONFLICT', 'read']);
+  });
+
+  test('reads one state, and commits only if its ranges are unchanged since that (rule 21)', async () => {
+    await launch('spread');
+    const commit = (view) => {
+      const unchanged = [{ start: utf8('k'), end: utf8('l') }];
+      return c.settle(c.call({ view, unchanged, writes: [putOf('other', '')] }));
+    };
+    expect(await commit((await open([], 'n1', 3)).view)).toMatchObject({ ok: true });
+    const { snapshots } = c.nodes.n1.parts;
+    const openSnapshot = snapshots.open.bind(snapshots);
+    vi.spyOn(snapshots, 'open').mockImplementationOnce(async (...args) => {
+      const state = await openSnapshot(...args);
+      await c.writing([putOf(keys[1], '1')]);
+      return state;
+    });
+    const { view } = await open([keys[0]], 'n1', 3);
+    expect(await c.get(view, keys, 'n2')).toEqual(['0', '0', '0']);
+    expect(await commit(view)).toMatchObject({ ok: false, reason: 'changed' });
+    await c.pass(10_100);
+    expect(sum(c.openCounts())).toBe(0);
+    await expect(c.get(view, keys)).rejects.toMatchObject({ code: 'CONFLICT' });
+  });
+
+  test('takes no cut for a conflict of its commit, or while a group is down', async () => {
+    await launch('spread');
+    const via = c.leaderOf(2);
+    const opens = vi.spyOn(c.nodes[via].parts.snapshots, 'open');
+    await open([keys[1]], via, 3, utf8(keys[1]));
+    await takeDown(1);
+    expect(valuesOf({ ok: true, ...(await open([keys[1]], via, 6, utf8(keys[2]))) })).toEqual(['0']);
+    expect(opens).not.toHaveBeenCalled();
+  });
+});
+
 describe('scans', () => {
+  test('without a snapshot outlast the locks of busy keys on a long link', async () => {
+    await launch('spread');
+    const busy = Array.from({ length: 12 }, (_, at) => c.keyIn(GROUPS[at % 3], `k${at}-`));
+    await c.set(busy, '0');
+    c.setRoundTrip(400);
+    keepTransferring(busy);
+    await c.pass(2000);
+    for (const via of c.running) {
+      expect((await c.settle(scan(via, { openSnapshot: false }))).entries).toHaveLength(keys.length + busy.length);
+    }
+  });
+
   const concurrently = (count, call) => c.time(() => Promise.all(Array.from({ length: count }, call)));
 
   test('that arrive together share their barriers, and no later one does (rule 10)', async () => {

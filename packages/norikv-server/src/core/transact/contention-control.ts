@@ -125,7 +125,7 @@ export class ContentionControl {
     const conflictKey = run > 1 ? (contended?.subarray(0, LIMITS.keyBytesMax) ?? NO_VALUE) : undefined;
     // In a first run, `contended` only says that the client has just had a conflict.
     const mayJoin = run !== 1 || contended !== undefined;
-    const contendedKey = conflictKey ?? (mayJoin ? firstKeys.find((key) => this.#isLimiting(hashOf(key))) : undefined);
+    const contendedKey = conflictKey ?? (mayJoin ? firstKeys.find((key) => this.isLimiting(hashOf(key))) : undefined);
     const key = contendedKey ?? firstKeys[0]!;
     const queue = hashOf(key);
     const joins = contendedKey !== undefined || (run === 0 && this.#queues.has(queue));
@@ -157,7 +157,7 @@ export class ContentionControl {
   giveWay(view: TxnView, txn: Txn): Promise<unknown> | undefined {
     const { place } = view;
     if (place.permit > 0) return undefined;
-    const keys = writtenKeysOf(txn).filter((key) => this.#isLimiting(hashOf(key)));
+    const keys = writtenKeysOf(txn).filter((key) => this.isLimiting(hashOf(key)));
     if (keys.length === 0) return undefined;
     const owners = keys.map((key) => this.#ownerOf(key, openingMemberOf(view)));
     const waits = [...new Set(owners)].flatMap((owner) => {
@@ -213,16 +213,17 @@ export class ContentionControl {
     this.#report(this.#ownerOf(key, openingMemberOf(view)), { queue: name, permit: 0, openedMs }, endFor(name));
   }
 
+  /** Whether this queue limits how many transactions run at once. */
+  isLimiting(name: number): boolean {
+    return this.#queues.isLimiting(name) || this.#announcements.statusOf(name)?.isLimiting === true;
+  }
+
   close(): void {
     this.#announcements.close();
   }
 
   #exists(name: number): boolean {
     return this.#queues.has(name) || this.#announcements.statusOf(name) !== undefined;
-  }
-
-  #isLimiting(name: number): boolean {
-    return this.#queues.isLimiting(name) || this.#announcements.statusOf(name)?.isLimiting === true;
   }
 
   /**

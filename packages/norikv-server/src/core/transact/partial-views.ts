@@ -8,7 +8,7 @@ import type { ReadConsistency } from '../../domain/kv/read.js';
 import type { KeyRange } from '../../domain/kv/scan-range.js';
 import { limitsOf, type MemoryLimited } from '../../domain/memory-limits.js';
 import type { AttemptId } from '../../domain/txn/step.js';
-import { type Baseline, openingMemberOf, type TxnView } from '../../domain/txn/view.js';
+import { type Baseline, openingMemberOf, type PartialTxnView } from '../../domain/txn/view.js';
 import type { ExtendRequest, RecheckRequest, ViewCalls } from '../../ports/view-calls.js';
 import type { Baselines } from './baselines.js';
 import type { ViewLeaders } from './view-leaders.js';
@@ -168,7 +168,7 @@ export class PartialViews {
 
   /** Records a read before it begins. Undefined: the view cannot be extended to the read's leaders. */
   async registerRead(
-    { id, baselines }: Required<TxnView>,
+    { id, baselines }: PartialTxnView,
     ranges: readonly KeyRange[],
     deadlineMs: number,
     consistency?: ReadConsistency,
@@ -204,7 +204,7 @@ export class PartialViews {
 
   /** The baselines for a commit's ranges. One that is missing makes the commit conflict. */
   async baselinesOf(
-    { id, baselines }: Required<TxnView>,
+    { id, baselines }: PartialTxnView,
     ranges: readonly KeyRange[],
     deadlineMs: number,
   ): Promise<readonly Baseline[]> {

@@ -12,7 +12,7 @@ import type { MemoryLimited } from '../../domain/memory-limits.js';
 import { asNodeError, NodeError } from '../../domain/node-error.js';
 import { FAILOVER_MS } from '../../domain/timing.js';
 import { mergeResults, type SplitTxn, splitTxn, type TxnPart } from '../../domain/txn/parts.js';
-import type { TxnView } from '../../domain/txn/view.js';
+import type { PartialTxnView, QueuePlace, TxnView } from '../../domain/txn/view.js';
 import type { ContendedKey } from '../../ports/contention.js';
 import type { KvOperations, ScanPage, ScanQuery, TxnRequest } from '../../ports/kv.js';
 import type { ConflictCause, TxnViewCodec, ViewCalls } from '../../ports/view-calls.js';
@@ -32,6 +32,7 @@ import { ContentionControl } from './contention-control.js';
 import { CurrentValues } from './current-values.js';
 import { PartialViews, type RegisteredRead } from './partial-views.js';
 import { isOneKey, taggedPrefixOf } from './ranges.js';
+import { needsSnapshot, SnapshotRuns, type SnapshotRunsDependencies } from './snapshot-runs.js';
 import { UnchangedPages } from './unchanged-pages.js';
 import { ViewLeaders, type ViewLeadersDependencies } from './view-leaders.js';
 
@@ -75,9 +76,12 @@ const withoutExpiries = (result: TxnSuccess): TxnSuccess => ({
   reads: result.reads.map((read) => (read?.expiresAtMs ? { ...read, expiresAtMs: 0 } : read)),
 });
 
-const isPartial = (view: TxnView): view is Required<TxnView> => view.id !== undefined;
+const isPartial = (view: TxnView): view is PartialTxnView => view.id !== undefined;
 
-export interface TxnViewsDependencies extends MemoryLimited, Omit<ViewLeadersDependencies, 'groups' | 'callsOf'> {
+export interface TxnViewsDependencies
+  extends MemoryLimited,
+    SnapshotRunsDependencies,
+    Omit<ViewLeadersDependencies, 'groups' | 'callsOf'> {
   readonly meter: Meter;
   readonly randomBytes: (length: number) => Uint8Array;
   readonly codec: TxnViewCodec;
@@ -122,6 +126,8 @@ export interface TxnViewsDependencies extends MemoryLimited, Omit<ViewLeadersDep
  *     commit. That locks the keys which the run got or wrote, but not its ranges, and has the ranges validated again
  *     before it decides. A run without writes or explicit checks sends no commit.
  *
+ * A function whose reads keep conflicting gets a snapshot for them instead ({@link SnapshotRuns}).
+ *
  * {@link CommitsInFlight} and {@link CurrentValues} only make busy keys faster. If one member leads all keys of a
  * transaction, it sends no RPC, unless the view was opened without a get or a tagged prefix. Such a view asks all
  * leaders.
@@ -138,6 +144,7 @@ export class TxnViews implements TransactionViews {
   readonly #inFlight: CommitsInFlight;
   readonly #current: CurrentValues;
   readonly #pages: UnchangedPages;
+  readonly #snapshots: SnapshotRuns;
   readonly #busy = new BusyReads();
   readonly #opened: Counter;
   readonly #conflicts: Readonly<Record<'read' | 'check' | 'range', Counter>>;
@@ -156,6 +163,7 @@ export class TxnViews implements TransactionViews {
     this.#inFlight = new CommitsInFlight(clock);
     this.#current = new CurrentValues(store, router, baselines);
     this.#pages = new UnchangedPages(baselines, this.#detector, groups);
+    this.#snapshots = new SnapshotRuns(deps);
     this.calls = {
       baseline: async () => ({ baseline: baselines.issue(), led: groups.filter((group) => store.log.mayLead(group)) }),
       validate: (request) => this.#detector.validate(request),
@@ -181,6 +189,10 @@ export class TxnViews implements TransactionViews {
     this.#opened.inc();
     if (admitting instanceof Promise) request.onQueued?.();
     const place = admitting instanceof Promise ? await admitting : admitting;
+    if (needsSnapshot(open, this.#contention.isLimiting(place.queue))) {
+      const opened = await this.#openInSnapshot(place, request);
+      if (opened !== undefined) return opened;
+    }
     const groups = this.#firstGroupsOf(open);
     const { clock } = this.#deps;
     const startMs = clock.monotonic();
@@ -218,8 +230,9 @@ export class TxnViews implements TransactionViews {
     }
   }
 
-  async read({ state }: View, request: TxnRequest): Promise<TxnSuccess> {
+  async read({ state, user }: View, request: TxnRequest): Promise<TxnSuccess> {
     const view = this.#deps.codec.decode(state);
+    if (view.snapshot !== undefined) return this.#getInSnapshot(view, view.snapshot, user, request);
     const { reads, consistency } = request.txn;
     const { deadlineMs } = request;
     const get = async (): Promise<TxnSuccess | ConflictCause> =>
@@ -234,8 +247,13 @@ export class TxnViews implements TransactionViews {
     return result;
   }
 
-  async scan({ state }: View, given: ScanQuery): Promise<ScanPage> {
+  async scan({ state, user }: View, given: ScanQuery): Promise<ScanPage> {
     const view = this.#deps.codec.decode(state);
+    if (view.snapshot !== undefined) {
+      const page = await this.#snapshots.read(user, view.snapshot, (snapshots, its) => snapshots.scan(its, given));
+      if (typeof page === 'string') throw this.#readConflict(view, page);
+      return page;
+    }
     const range = coveredRange(given, NO_VALUE);
     // Keys that share a hash tag, as in `{user7}:`, are in one group. With the tag in its prefix, the scan reads only
     // that group.
@@ -326,6 +344,27 @@ export class TxnViews implements TransactionViews {
     this.#contention.close();
   }
 
+  /** The baselines precede the snapshot, so the commit finds every later change in its ranges. Undefined: no cut now. */
+  async #openInSnapshot(
+    place: QueuePlace,
+    request: TxnRequest,
+  ): Promise<(TxnSuccess & { readonly view: Uint8Array }) | undefined> {
+    const remote = (await this.#leaders.baselinesFor()) ?? [];
+    const baselines = [this.#baselines.issue(), ...remote];
+    const snapshot = this.#leaders.areComplete(baselines) ? await this.#snapshots.open(request) : undefined;
+    if (snapshot === undefined) return undefined;
+    const view = { baselines, place, snapshot };
+    const result = await this.#getInSnapshot(view, snapshot, request.user ?? '', request);
+    return { ...result, view: this.#deps.codec.encode(view) };
+  }
+
+  async #getInSnapshot(view: TxnView, snapshot: Uint8Array, user: string, request: TxnRequest): Promise<TxnSuccess> {
+    if (request.txn.reads.length === 0) return { ok: true, reads: [], writes: [] };
+    const result = await this.#snapshots.read(user, snapshot, (snapshots, its) => snapshots.read(its, request));
+    if (typeof result === 'string') throw this.#readConflict(view, result);
+    return withoutExpiries(result);
+  }
+
   /** The groups of a view's first read. Undefined: it may need any, so the view gets the baselines of all leaders. */
   #firstGroupsOf({ reads, scanPrefix }: OpenTransactionView): readonly GroupId[] | undefined {
     const { router } = this.#deps;
@@ -335,7 +374,7 @@ export class TxnViews implements TransactionViews {
   }
 
   async #registerRead(
-    view: Required<TxnView>,
+    view: PartialTxnView,
     ranges: readonly KeyRange[],
     { deadlineMs, consistency }: { readonly deadlineMs: number; readonly consistency: ReadConsistency | undefined },
   ): Promise<RegisteredRead> {

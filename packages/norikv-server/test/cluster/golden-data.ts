@@ -9,6 +9,7 @@ import { expect } from 'vitest';
 import { norikv } from '../cli/norikv.js';
 import type { NodeProcess } from '../node-process.js';
 import { writeExpiries } from './golden-expiries.js';
+import { writeLevel16 } from './golden-level-16.js';
 import { writeSideFiles } from './golden-side-files.js';
 import { type GoldenTxns, writeTxns } from './golden-txns.js';
 import {
@@ -185,7 +186,7 @@ const writeAndSplit = async (
 /**
  * Creates the directories of a cluster of `count` nodes in `dir`, and packs them into the file `path`. A single node of
  * level 11, or from 13 on, is encrypted, unless the set's name ends in `-plain`. From level 12 on, a split follows the
- * first writes. Only a single node uses the features of levels 6 to 11.
+ * first writes. Only a single node uses the features of levels 6 to 11, and 16.
  */
 export const makeGolden = async (dir: string, count: number, path: string, level: number): Promise<void> => {
   const uses = (feature: number): boolean => count === 1 && level >= feature;
@@ -198,6 +199,7 @@ export const makeGolden = async (dir: string, count: number, path: string, level
   if (workers > 1) await untilWorkersLead(nodes[0]);
   const first = withSideFiles ? [...FIRST, ...LARGE] : FIRST;
   writes.push(...(await writeAll(nodes, level >= 12 ? 4 : 1, first.slice(writes.length))));
+  if (uses(16)) await writeLevel16(nodes[0], 1);
   const transfers = uses(10) ? await writeTransfers(nodes[0], level) : undefined;
   const sideFiles = withSideFiles ? await writeSideFiles(nodes[0]) : undefined;
   let txns = withTxns ? await writeTxns(nodes[0]!) : undefined;
@@ -205,6 +207,7 @@ export const makeGolden = async (dir: string, count: number, path: string, level
   await Promise.all(nodes.map((node) => node.stop()));
   nodes = await launchAll(dir, count, workers, key);
   writes.push(...(await writeAll(nodes, 2, SECOND)));
+  if (uses(16)) await writeLevel16(nodes[0], 2);
   txns &&= await writeTxns(nodes[0]!, txns);
   if (withExpiries) await writeExpiries(nodes[0], expiries);
   if (transfers !== undefined) await leavePrepared(nodes[0], transfers);

@@ -12,6 +12,7 @@ import { RELEASES } from '../../../../scripts/releases.mjs';
 import type { NodeProcess } from '../node-process.js';
 import { expectedEntries, type GoldenWrite, launchAll, makeGolden, send, unpackGolden } from './golden-data.js';
 import { checkExpiryEvents, EXPIRY_PREFIX } from './golden-expiries.js';
+import { checkLevel16, LEVEL_16_PREFIX } from './golden-level-16.js';
 import { checkSideFiles } from './golden-side-files.js';
 import { checkTxns, TXN_PREFIX } from './golden-txns.js';
 import { checkTransfers, TRANSFER_PREFIX } from './golden-workers.js';
@@ -19,10 +20,12 @@ import { temporaryDir } from './launch.js';
 
 const FOLDER = fileURLToPath(new URL('./golden', import.meta.url));
 
+const levelOf = (name: string): number => Number.parseInt(name.slice('level-'.length), 10);
+
 const level = process.env.NORI_UPDATE_GOLDEN;
 if (level?.startsWith('level-') === true) {
   // The levels 6 to 11 change nothing that depends on the number of nodes.
-  const number = Number.parseInt(level.slice('level-'.length), 10);
+  const number = levelOf(level);
   for (const count of number >= 6 && number <= 11 ? [1] : [1, 3]) {
     const path = join(FOLDER, level, `${count === 1 ? 'one-node' : 'three-nodes'}.br`);
     if (existsSync(path)) continue;
@@ -31,16 +34,18 @@ if (level?.startsWith('level-') === true) {
     await dir.remove();
   }
 }
-/** The clusters take four times as long as the single nodes. */
-const ENDING = IS_LONG || level !== undefined ? '.br' : 'one-node.br';
+/** The clusters take four times as long as the single nodes. Every other test uses the level that is not released yet. */
+const isQuick = (name: string): boolean =>
+  name.endsWith('one-node.br') && RELEASES.some((release) => release.level >= levelOf(name));
 /** Only the soak opens these. Those of levels 10 and 15, or the encrypted one of 0.3.0, have their features. */
 const COVERED = /^level-(7|8-5b7106a6|9|11|11-bb1a62d2-plain|11-8e544579|12|13|14)\//;
 const golden = readdirSync(FOLDER, { recursive: true, encoding: 'utf8' }).filter(
-  (name) => name.endsWith(ENDING) && (IS_SOAK || level !== undefined || !COVERED.test(name)),
+  (name) =>
+    name.endsWith('.br') && (IS_SOAK || level !== undefined || ((IS_LONG || isQuick(name)) && !COVERED.test(name))),
 );
 
 const isPlain = (key: string): boolean =>
-  ![TXN_PREFIX, EXPIRY_PREFIX, TRANSFER_PREFIX].some((prefix) => key.startsWith(prefix));
+  ![TXN_PREFIX, EXPIRY_PREFIX, TRANSFER_PREFIX, LEVEL_16_PREFIX].some((prefix) => key.startsWith(prefix));
 
 const entriesOf = async (nodes: readonly NodeProcess[]): Promise<[string, string, string][]> => {
   const client = await NoriClient.connect({ endpoints: nodes.map(({ rpc }) => rpc) });
@@ -105,6 +110,7 @@ test.each(golden)(
     if (txns !== undefined) await checkTxns(nodes[0]!, txns);
     // After all retries, because a new write evicts the sessions that have been idle since the directory was written.
     if (transfers !== undefined) await checkTransfers(nodes[0], transfers);
+    if (count === 1 && levelOf(name) >= 16) await checkLevel16(nodes[0]);
     if (expiries !== undefined) await checkExpiryEvents(nodes[0]!, expiries);
     const rows = [{ put: '~now', value: 'written now' }];
     const answer = await send(nodes, { client: 3, sequence: 1, rows }, 0);

@@ -3,8 +3,9 @@
 import type { Rng } from 'nori-testkit';
 import { BackupError } from '../../../../src/backup/backup-error.js';
 import { recover } from '../../../../src/backup/recover/recover.js';
-import type { GroupId } from '../../../../src/domain/cluster/groups.js';
+import { type GroupId, META_GROUP } from '../../../../src/domain/cluster/groups.js';
 import { NodeError } from '../../../../src/domain/node-error.js';
+import { dataGroups, hasStarted, raftStatus } from '../../cluster/replicas.js';
 import type { SimulatedNode } from '../../cluster/simulated-node.js';
 import type { Simulation } from '../../runner/simulation.js';
 import { atLeast, type Feature } from '../feature.js';
@@ -37,7 +38,7 @@ const loseQuorumAndRecover = async (
   await sim.pause(rng.range(0, 3000));
   // A survivor may lose power once the copying has begun.
   let restart = rng.chance(0.5) ? undefined : Promise.resolve();
-  const { plan, backup } = await retry(sim, () =>
+  const recovered = await retry(sim, () =>
     archive.write((writer) =>
       recover({
         source: backupSource(sim, rng, { name: 'recover' }),
@@ -52,6 +53,11 @@ const loseQuorumAndRecover = async (
       }),
     ),
   );
+  if (recovered === undefined) {
+    sim.count('recovery not needed');
+    return async () => {};
+  }
+  const { plan, backup } = recovered;
   sim.log(`the survivors are recovered as ${backup.id}`);
   if (plan.abandoned !== undefined) throw new Error(`Recovery ${backup.id} reports a rolled-back log`);
   // The callers go on, and the fence must keep their writes from being acknowledged.
@@ -98,12 +104,20 @@ const restartSurvivor = async (sim: Simulation, rng: Rng): Promise<void> => {
   await sim.restart(node);
 };
 
-const retry = async <T>(sim: Simulation, command: () => Promise<T>): Promise<T> => {
+/** A leader without a quorum steps down within a second. */
+const hasAllLeaders = (sim: Simulation): boolean =>
+  [META_GROUP, ...dataGroups(sim)].every(
+    (group) => !hasStarted(sim, group) || sim.nodes.some((node) => raftStatus(node, group)?.role === 'leader'),
+  );
+
+/** Undefined: no quorum is lost. One lost host had no replica, or was replaced before the other one failed. */
+const retry = async <T>(sim: Simulation, command: () => Promise<T>): Promise<T | undefined> => {
   for (let attempt = 1; ; attempt++) {
     try {
       return await command();
     } catch (error) {
       const isReported = error instanceof BackupError || error instanceof NodeError;
+      if (isReported && attempt > 3 && /needs no recovery/.test(error.message) && hasAllLeaders(sim)) return undefined;
       if (!isReported || attempt === ATTEMPTS_MAX) throw error;
       sim.log(`the recovery fails: ${error.message}`);
       await sim.pause(1000);

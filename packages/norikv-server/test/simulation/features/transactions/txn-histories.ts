@@ -78,6 +78,7 @@ const observe = (state: State | undefined, key: string, seen: Observation): Stat
   const version = versionText(seen.version);
   const isExpiryRight = slot.expiresAtMs === undefined ? expiresAtMs !== 0 : expiresAtMs === slot.expiresAtMs;
   if (value !== slot.value || version !== (slot.version ?? version) || !isExpiryRight) return undefined;
+  if (version === slot.version && expiresAtMs === slot.expiresAtMs) return state;
   return { ...state, [key]: { ...slot, version, expiresAtMs } };
 };
 
@@ -94,8 +95,9 @@ const stepTxn = (state: State, txn: TextTxn, id: number, output: Result | typeof
     if (output.kind !== 'rejected' || output.reason !== reason || output.index !== index) return undefined;
     return observe(state, key, output.current && { version: output.current });
   }
-  const changes = Object.fromEntries(writes.map(({ key }, at) => [key, slots[at] as Slot | undefined]));
-  if (output === UNKNOWN) return { ...state, ...changes };
+  const changes: Record<string, Slot | undefined> = {};
+  for (const [at, { key }] of writes.entries()) changes[key] = slots[at] as Slot | undefined;
+  if (output === UNKNOWN) return writes.length === 0 ? state : { ...state, ...changes };
   if (output.kind === 'page') {
     const valueAt = (key: string) => output.entries.find((entry) => entry.key === key)?.value;
     return reads.every((key) => state[key]?.value === valueAt(key)) ? state : undefined;
@@ -108,7 +110,7 @@ const stepTxn = (state: State, txn: TextTxn, id: number, output: Result | typeof
   // A touch keeps the version, which a read of the same transaction may have just revealed.
   for (const { kind, key } of writes)
     if (kind === 'touch') changes[key] = { ...changes[key]!, version: next?.[key]?.version };
-  next &&= { ...next, ...changes };
+  if (writes.length > 0) next &&= { ...next, ...changes };
   for (const [at, { kind, key }] of writes.entries()) {
     const result = output.kind === 'committed' ? output.writes[at]! : { ...output, deleted: output.existed, value: 0 };
     if (kind !== 'delete')
@@ -142,6 +144,15 @@ const orderHint = (_: Input, output: Output): number => {
   return Math.max(...[...output.reads, ...output.writes].map((seen) => seen?.version.index ?? 0));
 };
 
+const textOf = (state: State): string => {
+  let text = '';
+  for (const key of Object.keys(state).sort()) {
+    const slot = state[key];
+    if (slot !== undefined) text += `${key}\0${slot.value}\0${slot.version}\0${slot.expiresAtMs}\0${slot.ttlOf}\0`;
+  }
+  return text;
+};
+
 export const TXN_MODEL: SequentialModel<State, Input, Output> = {
   init: () => ({}),
   step: (state, input, output) => {
@@ -149,7 +160,7 @@ export const TXN_MODEL: SequentialModel<State, Input, Output> = {
     if ('txn' in input) return stepTxn(state, input.txn, input.id, output!);
     return state[input.expires]?.ttlOf === input.id ? { ...state, [input.expires]: undefined } : state;
   },
-  key: (state) => JSON.stringify(state, [...Object.keys(state).sort(), 'value', 'version', 'expiresAtMs', 'ttlOf']),
+  key: textOf,
   partition: ({ tag }) => tag,
   orderHint,
   isRead,

@@ -1,7 +1,7 @@
 import { library } from '../../tsup.base.js';
 
 export default library(
-  { index: 'src/index.ts', testing: 'src/testing.ts' },
+  { index: 'src/index.ts', embedded: 'src/embedded.ts', testing: 'src/testing.ts' },
   {
     programs: {
       cli: 'src/cli/main.ts',

@@ -42,8 +42,8 @@ export function entriesOfBundle() {
         const source = join(packages, folder, 'src', `${name || 'index'}.ts`);
         // The client is the package's main entry.
         if (folder === 'norikv-client') return { subpath, file: name || 'index', source };
-        // The test cluster is `norikv/testing`, not a subpath of the server.
-        if (name === 'testing') return { subpath, file: name, source };
+        // These are `norikv/embedded` and `norikv/testing`, not subpaths of the server.
+        if (name === 'embedded' || name === 'testing') return { subpath, file: name, source };
         // dist/ is flat. A worker script keeps its name, because the code that starts it looks for it in its own
         // folder.
         const file = name === 'lsm-worker' ? name : [short, name].filter(Boolean).join('-');

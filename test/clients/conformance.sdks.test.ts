@@ -9,7 +9,6 @@ import { IS_LONG } from '../../packages/nori-testkit/src/index.js';
 import { NodeProcess } from '../../packages/norikv-server/test/node-process.js';
 import { lacking } from '../support/prerequisites.js';
 import { root } from '../support/workspace.js';
-import { CASES } from './cases.js';
 import { FAULTS_TIMEOUT_MS, runCertificateFaults } from './certificate-faults.js';
 import { CLIENTS, TASK_TIMEOUT_MS, type TestedClient } from './clients.js';
 import { COMPOSITION } from './coordination/composition.js';
@@ -24,8 +23,9 @@ import { SLIPS } from './coordination/slips.js';
 import { TRANSACTIONS } from './coordination/transactions.js';
 import { VIEWS } from './coordination/views.js';
 import { relayCursor, WATCHES } from './coordination/watches.js';
-import { Driver, type DriverClient, expectedFields, readable, withKeyPrefix } from './driver.js';
+import { Driver, type DriverClient } from './driver.js';
 import { FAILOVER_TIMEOUT_MS, runFailover } from './failover.js';
+import { runCases } from './run-cases.js';
 import { BALANCER_FAULTS } from './scenarios/balancers.js';
 import { CALLS } from './scenarios/calls.js';
 import { INSTANTS } from './scenarios/instants.js';
@@ -125,19 +125,9 @@ describe.concurrent.each(LAYOUTS)('one node with %s', (layout, flags) => {
     await node?.stop();
   });
 
-  testEach('passes the conformance cases', { timeout: 120_000 }, async ({ name: sdk, without = [] }, driver) => {
+  testEach('passes the conformance cases', { timeout: 120_000 }, async (client, driver) => {
     const db = await driver.connect({ endpoints: [node.rpc], timeoutMs: 60_000 });
-    for (const { name, steps } of CASES) {
-      if (steps.some(({ request }) => without.includes(request.op))) continue;
-      const versions = new Map<string, string>();
-      for (const { request, returns = {}, fails, saveAs } of steps) {
-        const response = await db.send(withKeyPrefix(request, sdk), versions);
-        const what = `${name}: ${JSON.stringify(request).slice(0, 200)}`;
-        expect(response.error?.code, `${what}: ${response.error?.message}`).toBe(fails);
-        expect(readable(response), what).toMatchObject(expectedFields(returns, sdk, versions));
-        if (saveAs !== undefined) versions.set(saveAs, response.version as string);
-      }
-    }
+    await runCases(db, client);
     await db.close();
   });
 

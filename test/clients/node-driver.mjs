@@ -122,6 +122,11 @@ const operations = {
     return isDelete ? { deleted: await db.deleteRange(range) } : { count: await db.count(range) };
   },
   async connect({ tls, caFile, caPem: ca, serverName, token, callback, consistency, ...options }, _, client) {
+    if (options.endpoints?.[0]?.startsWith('file:///')) {
+      const { openStore } = await import('../../packages/norikv-server/dist/embedded.js');
+      clients.set(client, await openStore(options.endpoints[0], { timeoutMs: options.timeoutMs }));
+      return;
+    }
     tokens.set(client, token);
     options.token = callback ? async () => tokens.get(client) : token;
     // The web client has no TLS options. Its process trusts the CA.

@@ -53,7 +53,7 @@ test('the bundled handler loads without a node, fails while there is none, and t
 }, 60_000);
 
 test.each(['esm', 'cjs'] as const)(
-  'embedded mode in an %s bundle names the remedy, and creates nothing',
+  'a test cluster in an %s bundle names the remedy, and creates nothing',
   async (format) => {
     const contents = `
     import { startTestCluster } from 'norikv/testing';

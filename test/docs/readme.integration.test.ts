@@ -68,16 +68,19 @@ for (const [runtime, [command, ...flags], isMissing] of RUNTIMES) {
       }
     });
 
-    test.runIf(IS_LONG)("the server's embedded mode keeps its data", async () => {
-      const [, program] = /## Embedded mode.*?```js\n(.*?)```/s.exec(readText('packages/norikv-server/README.md'));
-      const code = program.replace('norikv-server/', 'norikv/').replace('./app-data', join(dir, runtime, 'app-data'));
-      for (const count of [1, 2]) expect(await runBlock('embedded-mode', code)).toBe(`start number ${count}\n`);
+    test.runIf(IS_LONG)('the embedded store of the manual keeps its data', async () => {
+      const [, program] = /```js\n(.*?)```/s.exec(readText('docs/embedded.md'));
+      const code = program.replace('./data', join(dir, runtime, 'app-data'));
+      for (const count of [1, 2]) expect(await runBlock('store', code)).toBe(`start number ${count}\nuser:ann 70\n`);
     });
 
-    test.each(['Embed nori-lsm', 'Install one component'])('"%s" runs on a directory', async (heading) => {
-      const { bundled, output } = readmeExample(heading);
-      expect(bundled).toContain('./my-');
-      expect(await runBlock('library', bundled.replace('./my-', join(dir, runtime, 'my-')))).toBe(output);
-    });
+    test.each(['Open a store', 'Embed nori-lsm', 'Install one component'])(
+      '"%s" runs on a directory',
+      async (heading) => {
+        const { bundled, output } = readmeExample(heading);
+        expect(bundled).toContain('./my-');
+        expect(await runBlock('library', bundled.replace('./my-', join(dir, runtime, 'my-')))).toBe(output);
+      },
+    );
   });
 }

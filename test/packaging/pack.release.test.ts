@@ -118,7 +118,7 @@ describe.skipIf(skipping(!IS_CI, 'set CI=true (needs the npm registry)'))('compo
     expect(requests).toEqual([]);
   });
 
-  test.each(['Import a client', 'Embed nori-lsm', 'Install one component'])(
+  test.each(['Open a store', 'Import a client', 'Embed nori-lsm', 'Install one component'])(
     'work as in the README: %s',
     async (heading) => {
       const { install, program, output } = readmeExample(heading);

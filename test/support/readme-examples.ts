@@ -8,7 +8,7 @@ export const readmeExample = (heading: string): Example => {
   const section = readme.split(/^## /m).find((each) => each.startsWith(`${heading}\n`));
   const [, install, program] = /```sh\n(.*?)```.*?```ts\n(.*?)```/s.exec(section);
   const [, name] = /from '(.*)'/.exec(program);
-  const [, subpath] = new RegExp(`^\\| \`(\\S+)\` \\| \\[${name}\\]`, 'm').exec(readme);
+  const [, subpath = name] = new RegExp(`^\\| \`(\\S+)\` \\| \\[${name}\\]`, 'm').exec(readme) ?? [];
   const [, output] = /console\.log.* \/\/ (.*\n)/.exec(program);
   return { install, program, bundled: program.replace(name, subpath), output };
 };

@@ -33,7 +33,7 @@ const PACKAGE_IMPORTS: Readonly<Record<string, readonly string[]>> = {
 /** Files that may import more than the rest of their package. */
 const FILE_IMPORTS: readonly { readonly path: RegExp; readonly adds: readonly string[] }[] = [
   { path: /^packages\/nori-raft\/src\/(wal-storage|node)(\.ts$|\/)/, adds: ['nori-wal', 'nori-io'] },
-  { path: /^packages\/norikv-server\/src\/(cli|testing)\//, adds: ['norikv-client'] },
+  { path: /^packages\/norikv-server\/src\/(cli|embedded|testing)\//, adds: ['norikv-client'] },
   // The build inlines this private package.
   { path: /^packages\/norikv-server\/src\/testing\//, adds: ['nori-testkit'] },
 ];
@@ -63,6 +63,9 @@ const SERVER_LAYERS: Readonly<Record<string, Layer>> = {
   wiring: { layers: ['domain', 'ports', 'core', 'config', 'adapters'], packages: 'any', external: true },
   'node.ts': { layers: ['domain', 'ports', 'core', 'config', 'adapters', 'wiring'], packages: 'any', external: true },
   'index.ts': { layers: ['domain', 'ports', 'core', 'config', 'adapters', 'node.ts'], packages: 'any', external: true },
+  // A node and its clients in one process.
+  embedded: { layers: ['domain', 'ports', 'core', 'config', 'adapters', 'wiring'], packages: 'any', external: true },
+  'embedded.ts': { layers: ['domain', 'embedded'], packages: [], external: false },
   // The public test cluster.
   testing: { layers: ['domain', 'ports', 'adapters', 'config', 'node.ts'], packages: 'any', external: true },
   'testing.ts': { layers: ['testing'], packages: [], external: false },

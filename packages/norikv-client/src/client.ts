@@ -27,6 +27,7 @@ import type {
 } from './common/types.js';
 import type { UpdateHost } from './common/update.js';
 import { Dispatcher } from './dispatcher.js';
+import { localWatches } from './local/local-watches.js';
 import { LockDispatcher } from './lock-dispatcher.js';
 import { ALL_SHARDS, Operation, type OperationRow, UNKNOWN_SHARD } from './operation.js';
 import { type NoriClientOptions, type ResolvedOptions, resolveOptions } from './options.js';
@@ -68,6 +69,7 @@ export class NoriClient extends BaseClient implements AsyncDisposable {
     const watchRoutes = new WatchRoutes(dispatcher.link, dispatcher.options, hasher, () =>
       dispatcher.lazyStart?.started(),
     );
+    const { local } = dispatcher.options;
     const locks = new LockSession(new LockDispatcher(dispatcher, hasher));
     const transactions = new Transactions(
       (...args) => this.#sendTxn(...args),
@@ -80,7 +82,8 @@ export class NoriClient extends BaseClient implements AsyncDisposable {
       locks,
       rows: pooledRows,
       transactions,
-      watch: (...args) => new ChangeFeed(scope, watchRoutes.open, ...args),
+      watch: (...args) =>
+        local ? new ChangeFeed(scope, localWatches(local), ...args) : new ChangeFeed(scope, watchRoutes.open, ...args),
       get: (key, options, extra) => this.#read(key, options, extra),
       checkRoom: (count) => checkKeyCount(count, dispatcher.options.pendingOperationsMax),
       traceparent: () => dispatcher.options.traceparent(),
@@ -105,7 +108,18 @@ export class NoriClient extends BaseClient implements AsyncDisposable {
    *   `INVALID_ARGUMENT` for invalid options
    */
   static async connect(options: NoriClientOptions): Promise<NoriClient> {
-    const resolved = resolveOptions(options);
+    return NoriClient.connectThrough({}, options);
+  }
+
+  /**
+   * Like `connect`, but through something else than TCP. `openStore` and the command use it.
+   * @internal
+   */
+  static async connectThrough(
+    way: Partial<Pick<ResolvedOptions, 'dial' | 'local'>>,
+    options: NoriClientOptions,
+  ): Promise<NoriClient> {
+    const resolved = { ...resolveOptions(options), ...way };
     const hasher = await loadKeyHasher();
     const dispatcher = new Dispatcher(resolved);
     try {
@@ -213,6 +227,7 @@ export class NoriClient extends BaseClient implements AsyncDisposable {
     const { cleanups } = this.#scope;
     if (cleanups !== undefined) await cleanups;
     await this.#locks.close(this.#scope.clock);
+    await this.#dispatcher.options.local?.release();
   }
 
   /** Closes the client at the end of an `await using` block. */
@@ -292,7 +307,8 @@ export class NoriClient extends BaseClient implements AsyncDisposable {
   }
 }
 
-const scopeClock = ({ clock, random }: ResolvedOptions): Clock => ({
+const scopeClock = ({ clock, random, local }: ResolvedOptions): Clock => ({
+  timeHolds: local?.timeHolds,
   now: () => clock.monotonic(),
   wallNow: () => clock.now(),
   after: (delayMs, callback, options) => {

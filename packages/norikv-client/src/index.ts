@@ -16,4 +16,5 @@ export type {
 } from './common/types.js';
 export { type CredentialOptions, Credentials } from './credentials/credentials.js';
 export type { TlsOptions } from './credentials/trust.js';
+export type { LocalNode } from './local/local-node.js';
 export type { NoriClientOptions } from './options.js';

@@ -42,6 +42,7 @@ export class LockDispatcher implements LockTransport {
       endpoints: [...new Set([...connected, ...options.endpoints])],
       clusterId: link.clusterId,
       meter: noopMeter,
+      renewsLocks: true,
       expectedSilenceMs: () => (this.#urgent === 0 ? this.pollMsMax : 0),
     });
     this.#own.link.routes.openEndpoints();

@@ -6,6 +6,7 @@ import { checkFlag, checkInteger, TIMEOUT_MAX_MS, toClusterId } from './common/c
 import { invalidArgument } from './common/errors.js';
 import { NUMBERS } from './connect-options.js';
 import { type CredentialOptions, Credentials } from './credentials/credentials.js';
+import type { LocalNode } from './local/local-node.js';
 
 /** Options of `NoriClient.connect`. */
 export interface NoriClientOptions extends CredentialOptions {
@@ -84,6 +85,10 @@ export type ResolvedOptions = Readonly<
     dial: typeof connect;
     /** How long a healthy node may now hold all pending operations. Default: 0. */
     expectedSilenceMs?: () => number;
+    /** The node is in this process, and no socket is opened. */
+    local?: LocalNode;
+    /** The dispatcher is that of the locks. Default: false. */
+    renewsLocks?: boolean;
   }
 >;
 

@@ -1,4 +1,4 @@
-// The embedded mode. The nodes' threads and the programs use the build.
+// Test clusters with `dataDir`. The nodes' threads and the programs use the build.
 import { execFile } from 'node:child_process';
 import { cpSync, mkdirSync, mkdtempSync, readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';

@@ -3,6 +3,14 @@ import { NoriError } from './errors.js';
 import { FunctionGuard } from './function-guard.js';
 import { WatchStarts } from './watch-starts.js';
 
+/** Lets locks hold back the wall clock of a node in this process, which the client shares (docs/rules.md, 17). */
+export interface TimeHolds {
+  /** Keeps the clock from passing `atMs`, until the returned function is called. */
+  add(atMs: number): () => void;
+  /** How far the clock is behind the system's. */
+  lagMs(): number;
+}
+
 /** The clocks, timers and randomness of a runtime. */
 export interface Clock {
   /** Monotonic milliseconds. */
@@ -13,6 +21,7 @@ export interface Clock {
   after(delayMs: number, callback: () => void, options?: { readonly unref: boolean }): () => void;
   /** Returns a number in [0, 1), for jitter. */
   readonly random: () => number;
+  readonly timeHolds?: TimeHolds | undefined;
 }
 
 /** What outlives a call: a watch, a wait or a lock. It ends when its signal is aborted or the client closes. */

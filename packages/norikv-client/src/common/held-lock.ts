@@ -1,6 +1,6 @@
 import type { ClientScope } from './client-scope.js';
 import { NoriError } from './errors.js';
-import { type Lease, LOST_AFTER, RENEW_AFTER, release, renew } from './lock-lease.js';
+import { HELD_AFTER, type Lease, LOST_AFTER, RENEW_AFTER, release, renew } from './lock-lease.js';
 import { untilLost } from './lock-watches.js';
 import type { RecipeClient } from './recipe-client.js';
 import { backoffMs } from './retry.js';
@@ -51,6 +51,7 @@ export class HeldLock {
   #isEnded = false;
   #stopTimer: (() => void) | undefined;
   #stopRetryTimer: (() => void) | undefined;
+  #releaseTime: (() => void) | undefined;
   /** Why the latest renewal failed, until one succeeds. */
   #failure: unknown;
   #released: Promise<void> | undefined;
@@ -64,6 +65,7 @@ export class HeldLock {
     this.check = Object.freeze({ key, version: lease.token });
     this.#leave = this.#scope.join('lock', undefined, (error) => this.#end(error));
     refreshOnRead(this.#ended.signal, () => this.#endIfOverdue());
+    this.#holdTime();
     this.#schedule();
   }
 
@@ -91,6 +93,14 @@ export class HeldLock {
   /** Milliseconds until this part of the TTL has passed. */
   #leftMs(part: number): number {
     return Math.ceil(this.#lease.ttlMs * part - this.#lease.ageMs());
+  }
+
+  /** A node in this process is blocked whenever the holder is, so it must not expire the key meanwhile. */
+  #holdTime(): void {
+    const { sinceMs, ttlMs } = this.#lease;
+    const releaseEarlier = this.#releaseTime;
+    this.#releaseTime = this.#scope.clock.timeHolds?.add(sinceMs + Math.floor(ttlMs * HELD_AFTER));
+    releaseEarlier?.();
   }
 
   #schedule(): void {
@@ -126,10 +136,12 @@ export class HeldLock {
       this.#lease = lease;
       this.#failure = undefined;
       this.#isRenewing = false;
+      this.#holdTime();
       this.#schedule();
     } catch (error) {
       if (this.signal.aborted) return;
       this.#failure = error;
+      this.#releaseTime?.();
       const delayMs = backoffMs(attempt, RETRY_MIN_MS, RETRY_MAX_MS, this.#scope.clock.random);
       this.#stopRetryTimer = this.#scope.clock.after(delayMs, () => void this.#renew(attempt + 1));
     }
@@ -158,6 +170,7 @@ export class HeldLock {
     this.#isEnded = true;
     this.#stopTimer?.();
     this.#stopRetryTimer?.();
+    this.#releaseTime?.();
     this.#leave();
     // The listeners are no part of a transaction's function that has released the lock or read its signal.
     this.#scope.guard.outside(() => this.#ended.abort(reason));

@@ -8,6 +8,8 @@ import type { Version } from './types.js';
 /** The parts of the TTL after which a lock is renewed, and after which its holder must assume that it is lost. */
 export const RENEW_AFTER = 1 / 3;
 export const LOST_AFTER = 0.9;
+/** The part at which a node in this process waits for the renewal. */
+export const HELD_AFTER = 0.8;
 
 /** A lock's key with the version of one holder. */
 export interface Lease {
@@ -16,13 +18,15 @@ export interface Lease {
   readonly ttlMs: number;
   /** The time since the request that last set the TTL was sent. */
   readonly ageMs: () => number;
+  /** The wall-clock time at which that age is 0. */
+  readonly sinceMs: number;
 }
 
 /** Measures by both clocks: the monotonic one may stop during a suspend, and the wall clock may be set back. */
-export const stopwatch = (clock: Clock): (() => number) => {
+export const stopwatch = (clock: Clock, lagMs = 0): Pick<Lease, 'ageMs' | 'sinceMs'> => {
   const monotonicMs = clock.now();
-  const wallMs = clock.wallNow();
-  return () => Math.max(clock.now() - monotonicMs, clock.wallNow() - wallMs);
+  const sinceMs = clock.wallNow() + lagMs;
+  return { sinceMs, ageMs: () => Math.max(clock.now() - monotonicMs, clock.wallNow() - sinceMs) };
 };
 
 /** A transaction that only checks the token. */
@@ -34,10 +38,14 @@ export const tokenCheck = ({ key, token }: Lease): TxnFields => ({
 
 /** Returns the renewed lease, or undefined if the key no longer has its token. */
 export const renew = async (client: RecipeClient, lease: Lease, signal: AbortSignal): Promise<Lease | undefined> => {
-  const { key, ttlMs } = lease;
-  const ageMs = stopwatch(client.scope.clock);
+  const { clock } = client.scope;
+  const { key } = lease;
+  // A clock that is held back catches up after this renewal, and the key must outlast that.
+  const lagMs = clock.timeHolds?.lagMs() ?? 0;
+  const ttlMs = lease.ttlMs + lagMs;
+  const age = stopwatch(clock, lagMs);
   const { ok } = await client.locks.send({ ...tokenCheck(lease), writes: [{ kind: 'touch', key, ttlMs }] }, { signal });
-  return ok ? { ...lease, ageMs } : undefined;
+  return ok ? { ...lease, ...age } : undefined;
 };
 
 /** Like {@link release}, but through the lock session. */

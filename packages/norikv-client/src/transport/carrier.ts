@@ -1,5 +1,7 @@
 // What a pipeline needs from the gRPC stream or the upgraded connection that carries its frames.
+import type { Socket } from 'node:net';
 import { LIMITS, MessageSplitter } from 'norikv-protocol';
+import type { Probed } from './channel-health.js';
 import { statusMessage } from './grpc-status.js';
 
 export const PIPELINE_PATH = '/norikv.v1.Kv/Pipeline';
@@ -36,6 +38,26 @@ export interface CarrierEvents {
   onProgress(): void;
   /** Called at most once. */
   onEnd(end: StreamEnd): void;
+}
+
+export interface StreamEvents extends CarrierEvents {
+  /** A node has accepted the stream. */
+  onOpen(isReady: boolean): void;
+}
+
+/** A connection to one node, over the network or within this process. */
+export interface NodeConnection extends Probed {
+  /** Fetches the ID that the cluster map has for this node or worker. Resolves to an empty string on failure. */
+  fetchNodeId(): Promise<string>;
+  close(): void;
+}
+
+/** The connection on which a pipeline starts. */
+export interface PipelineOrigin {
+  readonly headers: Readonly<Record<string, string>>;
+  openStream(headers: Readonly<Record<string, string>>, events: StreamEvents): Carrier;
+  /** Opens another connection to the same IP address and port. Absent if the connection has none. */
+  dialBeside?(): Socket;
 }
 
 export const resultSplitter = (onMessage: (message: Uint8Array) => void): MessageSplitter =>

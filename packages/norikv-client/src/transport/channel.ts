@@ -359,7 +359,7 @@ export class Channel implements OperationHolder, ReplacerHost {
 
   /** Opens a connection to take over from the current one, unless the backoff forbids it. */
   replace(): void {
-    if (this.#state === 'ready' && !this.#draining) this.#replacer.dial();
+    if (this.#state === 'ready' && !this.#draining && this.options.local === undefined) this.#replacer.dial();
   }
 
   /** Whether operations are in flight and no result has arrived within the hedge delay. */
@@ -532,14 +532,14 @@ export class Channel implements OperationHolder, ReplacerHost {
   }
 
   #reconnectLater(wasReady: boolean): void {
-    const { reconnectDelayMinMs, reconnectDelayMaxMs, credentials, random } = this.#host.options;
+    const { reconnectDelayMinMs, reconnectDelayMaxMs, credentials, random, local } = this.#host.options;
     // Reconnect immediately after a working connection. One that never delivered a result counts as a failure.
     const atOnce = wasReady && this.#failures === 0;
     this.#failures++;
     let delayMs = atOnce ? 0 : backoffMs(this.#failures, reconnectDelayMinMs, reconnectDelayMaxMs, random);
     // TLS handshakes are expensive for a node, so clients that lost their connections together spread them out.
     if (atOnce && credentials.tls !== false) delayMs = random() * reconnectDelayMinMs;
-    this.#timer = this.clock.setTimer(delayMs, () => this.#connect());
+    this.#timer = this.clock.setTimer(delayMs, () => this.#connect(), local && UNREF);
   }
 
   #schedule(): void {

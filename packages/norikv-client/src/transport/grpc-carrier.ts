@@ -1,11 +1,13 @@
 import { type ClientHttp2Session, type ClientHttp2Stream, constants } from 'node:http2';
 import { ProtocolError, READY_HEADER } from 'norikv-protocol';
-import { type Carrier, type CarrierEvents, endOf, PIPELINE_PATH, resultSplitter } from './carrier.js';
-
-export interface GrpcCarrierEvents extends CarrierEvents {
-  /** A node has accepted the stream. */
-  onOpen(isReady: boolean): void;
-}
+import {
+  type Carrier,
+  type CarrierEvents,
+  endOf,
+  PIPELINE_PATH,
+  resultSplitter,
+  type StreamEvents,
+} from './carrier.js';
 
 /**
  * A `Kv.Pipeline` call. It implements the gRPC wire format directly on node:http2, because a generic RPC layer
@@ -21,7 +23,7 @@ export class GrpcCarrier implements Carrier {
     session: ClientHttp2Session,
     address: string,
     headers: Readonly<Record<string, string>>,
-    events: GrpcCarrierEvents,
+    events: StreamEvents,
   ) {
     this.#events = events;
     const stream = session.request(

@@ -1,5 +1,3 @@
-import type { ClientHttp2Session } from 'node:http2';
-import type { Socket } from 'node:net';
 import {
   QUORUM_NOTICES_HEADER,
   ROLE_NOTICES_HEADER,
@@ -7,8 +5,7 @@ import {
   UPGRADE_OFFER_HEADER,
 } from 'norikv-protocol';
 import type { ResolvedOptions } from '../options.js';
-import type { Carrier, StreamEnd } from './carrier.js';
-import { GrpcCarrier, type GrpcCarrierEvents } from './grpc-carrier.js';
+import type { Carrier, PipelineOrigin, StreamEnd, StreamEvents } from './carrier.js';
 import { SocketCarrier, type SocketCarrierEvents } from './socket-carrier.js';
 
 /** How long a channel ignores offers after an upgrade that has delivered no result. */
@@ -27,16 +24,6 @@ export interface CarriersHost {
   now(): number;
 }
 
-/** The gRPC connection on which a pipeline starts. */
-export interface PipelineOrigin {
-  readonly session: ClientHttp2Session;
-  readonly headers: Readonly<Record<string, string>>;
-  /** Opens another connection to the same IP address and port. */
-  dialBeside(): Socket;
-  /** Bytes have arrived on the gRPC connection. */
-  noteReceived(): void;
-}
-
 /**
  * The carrier of one pipeline, which may change once. No call waits for the change, and its failure fails none.
  *
@@ -50,19 +37,19 @@ export class PipelineCarriers {
   current: Carrier;
   /** The upgraded connection, once the pipeline has moved to it. */
   upgraded: SocketCarrier | undefined;
-  readonly #grpc: GrpcCarrier;
+  readonly #grpc: Carrier;
   #next: SocketCarrier | undefined;
   readonly #origin: PipelineOrigin;
   readonly #host: CarriersHost;
-  readonly #events: GrpcCarrierEvents & SocketCarrierEvents;
+  readonly #events: StreamEvents & SocketCarrierEvents;
   readonly #headers: Readonly<Record<string, string>>;
   #mayUpgrade: boolean;
 
-  constructor(origin: PipelineOrigin, host: CarriersHost, events: GrpcCarrierEvents & SocketCarrierEvents) {
+  constructor(origin: PipelineOrigin, host: CarriersHost, events: StreamEvents & SocketCarrierEvents) {
     this.#origin = origin;
     this.#host = host;
     this.#events = events;
-    this.#mayUpgrade = host.options.pipelineUpgrade;
+    this.#mayUpgrade = host.options.pipelineUpgrade && origin.dialBeside !== undefined;
     this.#headers = {
       ...origin.headers,
       'user-agent': 'norikv-client',
@@ -71,14 +58,10 @@ export class PipelineCarriers {
       ...(host.isProxy ? { 'norikv-pass-on': 'true' } : {}),
     };
     const headers = this.#mayUpgrade ? { ...this.#headers, [UPGRADE_NOTICES_HEADER]: '1' } : this.#headers;
-    const onData = (): void => {
-      origin.noteReceived();
-      events.onData();
-    };
     const onEnd = (end: StreamEnd): void => {
       if (this.upgraded === undefined || !end.isComplete) events.onEnd(end);
     };
-    this.current = this.#grpc = new GrpcCarrier(origin.session, host.address, headers, { ...events, onData, onEnd });
+    this.current = this.#grpc = origin.openStream(headers, { ...events, onEnd });
   }
 
   get canMove(): boolean {
@@ -97,7 +80,7 @@ export class PipelineCarriers {
       if (this.upgraded !== undefined) event();
     };
     try {
-      this.#next = new SocketCarrier(this.#origin.dialBeside(), headers, host.options, {
+      this.#next = new SocketCarrier(this.#origin.dialBeside!(), headers, host.options, {
         onData: ifMoved(events.onData),
         onControl: ifMoved(events.onControl),
         onMessage: (message) => {

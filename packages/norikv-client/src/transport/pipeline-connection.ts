@@ -1,10 +1,12 @@
 import { CLUSTER_ID_HEADER, type ClusterView, NodeRole } from 'norikv-protocol';
 import type { ClientTimer } from '../clock.js';
+import { LocalConnection } from '../local/local-connection.js';
 import type { Operation, OperationHolder } from '../operation.js';
-import type { StreamEnd } from './carrier.js';
+import type { NodeConnection, PipelineOrigin, StreamEnd } from './carrier.js';
 import type { Probed } from './channel-health.js';
 import { Connection } from './connection.js';
 import type { Notice } from './frame-reader.js';
+import { GrpcCarrier } from './grpc-carrier.js';
 import { hedge } from './hedge.js';
 import { Pipeline, type PipelineEvents, type PipelineHost } from './pipeline.js';
 
@@ -39,7 +41,7 @@ export interface ConnectionOwner extends Partial<Omit<PipelineEvents, 'onEnd' | 
  */
 export class PipelineConnection implements OperationHolder, PipelineEvents, Probed {
   readonly address: string;
-  readonly connection: Connection;
+  readonly connection: NodeConnection;
   owner: ConnectionOwner;
   /** Undefined until the first view has been accepted. */
   pipeline: Pipeline | undefined;
@@ -57,35 +59,53 @@ export class PipelineConnection implements OperationHolder, PipelineEvents, Prob
     this.address = host.address;
     this.owner = owner;
     const startedMs = host.now();
-    this.connection = new Connection(
-      host.address,
-      host.options,
+    const { address, options } = host;
+    const events = {
+      onView: (view: ClusterView) => this.owner.onView?.(view),
+      onEnd: (error: Error) => this.owner.onEnd(error, false),
+    };
+    const start = (origin: PipelineOrigin, mayRepeat: () => boolean): void => {
+      this.handshakeMs = host.now() - startedMs;
+      const open = (): Pipeline => new Pipeline(origin, host, this);
+      this.pipeline = open();
+      if (this.owner.onOpen !== undefined) {
+        this.#repeats = hedge(host.clock, () => {
+          if (mayRepeat()) this.#spares.push(open());
+        });
+      }
+      this.owner.onReady?.();
+    };
+    if (options.local !== undefined) {
+      const onReady = (origin: PipelineOrigin): void => start(origin, () => false);
+      this.connection = new LocalConnection(options.local, options, { ...events, onReady });
+      return;
+    }
+    const connection: Connection = new Connection(
+      address,
+      options,
       {
-        onView: (view) => this.owner.onView?.(view),
+        ...events,
         onReady: (session, headers) => {
-          this.handshakeMs = host.now() - startedMs;
-          // A load balancer may send this stream to another node than the cluster watch.
-          const origin = {
-            session,
+          const origin: PipelineOrigin = {
+            // A load balancer may send this stream to another node than the cluster watch.
             headers: { ...headers, [CLUSTER_ID_HEADER]: host.clusterId },
-            dialBeside: () => this.connection.dialBeside(),
-            noteReceived: () => this.connection.noteReceived(),
+            openStream: (all, stream) => {
+              const onData = (): void => {
+                connection.noteReceived();
+                stream.onData();
+              };
+              return new GrpcCarrier(session, address, all, { ...stream, onData });
+            },
+            dialBeside: () => connection.dialBeside(),
           };
-          const open = (): Pipeline => new Pipeline(origin, host, this);
-          this.pipeline = open();
-          if (this.owner.onOpen !== undefined) {
-            this.#repeats = hedge(host.clock, () => {
-              if (!session.closed && !session.destroyed) this.#spares.push(open());
-            });
-          }
-          this.owner.onReady?.();
+          start(origin, () => !session.closed && !session.destroyed);
         },
         onDraining: () => this.owner.onDraining?.(),
-        onEnd: (error) => this.owner.onEnd(error, false),
         hasOtherConnection: () => this.pipeline?.upgraded !== undefined,
       },
       offset,
     );
+    this.connection = connection;
   }
 
   get receivedMs(): number {

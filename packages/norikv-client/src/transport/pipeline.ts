@@ -2,13 +2,13 @@ import { LIMITS } from 'norikv-protocol';
 import type { ClientClock, ClientTimer } from '../clock.js';
 import type { WriteIdentity } from '../common/write-identity.js';
 import { type Operation, STATE } from '../operation.js';
-import type { StreamEnd } from './carrier.js';
+import type { PipelineOrigin, StreamEnd } from './carrier.js';
 import type { Probed } from './channel-health.js';
 import { FrameReader, type Notice, type ResultListener } from './frame-reader.js';
 import { FrameWriter } from './frame-writer.js';
 import { InFlight } from './in-flight.js';
 import type { OperationQueue } from './operation-queue.js';
-import { type CarriersHost, PipelineCarriers, type PipelineOrigin } from './pipeline-carriers.js';
+import { type CarriersHost, PipelineCarriers } from './pipeline-carriers.js';
 import type { ResponseTime } from './response-time.js';
 
 /** The target frame size. Larger frames add no throughput and delay the operations behind them. */

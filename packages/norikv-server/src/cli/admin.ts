@@ -32,7 +32,7 @@ export const callService = async <Service extends DescService, T>(
   const transport = createConnectTransport({
     baseUrl: connection.origin,
     httpVersion: '1.1',
-    nodeOptions: { ...nodeOptions, agent: agent ?? nodeOptions.agent },
+    nodeOptions: { ...nodeOptions, agent: (session.storeDir === undefined && agent) || nodeOptions.agent },
     // Compressing a backup's data would cost the node more than sending it.
     acceptCompression: [],
     interceptors: [

@@ -1,4 +1,5 @@
 // Parsers for command line values. Every error names the option, the given value and the allowed values.
+import { fileURLToPath } from 'node:url';
 import { INT64_RANGE, parseInt64 } from '../adapters/http/int64-text.js';
 import { parseVersion as parseVersionText } from '../adapters/http/version-text.js';
 import { parseAddress } from '../config/address.js';
@@ -18,10 +19,17 @@ export const parseEndpoints = (text: string): string[] => {
     if (address === undefined || address.port === 0) {
       // A URL may contain a password or a token.
       const safe = text.replace(/[^/,]*@/g, '...@');
-      throw usageFailure(`--endpoints: ${shown(safe)} is not allowed; allowed: HOST:PORT,HOST:PORT,...`);
+      throw usageFailure(`--endpoints: ${shown(safe)} is not allowed; allowed: HOST:PORT,HOST:PORT,... or file:DIR`);
     }
   }
   return endpoints;
+};
+
+/** The directory in `file:DIR` or in a `file://` URL. Undefined for addresses, also of a host that is named `file`. */
+export const parseStoreDir = (endpoints: string): string | undefined => {
+  const text = trimmed(endpoints);
+  if (!/^file:(?!\d+(,|$))/.test(text)) return undefined;
+  return text.startsWith('file:///') ? fileURLToPath(text) : parsePath('--endpoints', text.slice('file:'.length));
 };
 
 /** The scheme of those endpoints that have one. */

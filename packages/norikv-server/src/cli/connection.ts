@@ -4,6 +4,7 @@ import type { ConnectionOptions } from 'node:tls';
 import type { WebSocket } from 'ws';
 import { CommandFailure, EXIT, usageFailure } from './failure.js';
 import type { SessionOptions } from './session.js';
+import { dialerOfStore } from './store-dialer.js';
 
 /** A node's certificate cannot be verified, or the node has none. */
 class HandshakeFailure extends CommandFailure {}
@@ -27,12 +28,23 @@ export interface Connection {
   readonly refusal: (message: string) => CommandFailure;
 }
 
-const agents: { http?: Agent; https?: Agent } = {};
+const agents: { http?: Agent; https?: Agent; store?: Agent } = {};
 
 /** Like Node's global agent, except that the global one may use an outbound proxy, which would get the token. */
 const agentOf = async (scheme: 'http' | 'https'): Promise<Agent> => {
   const { Agent } = await (scheme === 'http' ? import('node:http') : import('node:https'));
   return (agents[scheme] ??= new Agent({ keepAlive: true, timeout: 5000 }));
+};
+
+const agentOfStore = async (dir: string): Promise<Agent> => {
+  const [{ Agent }, createConnection] = await Promise.all([import('node:http'), dialerOfStore(dir)]);
+  return (agents.store ??= Object.assign(new Agent({ keepAlive: true }), { createConnection }));
+};
+
+/** @throws CommandFailure for a store, which has no HTTP port */
+const httpConnectionTo = (session: SessionOptions, address: string): Promise<Connection> => {
+  if (session.storeDir === undefined) return connectionTo(session, address);
+  throw usageFailure('This command needs the HTTP port of a node. Serve the store with norikv start --data-dir');
 };
 
 /** @throws CommandFailure if the credentials are unusable, or the token would leave this machine in plaintext */
@@ -45,7 +57,8 @@ export const connectionTo = async (session: SessionOptions, address: string): Pr
     throw usageFailure((error as Error).message);
   }
   const token = await credentials.token?.();
-  const agent = await agentOf(tls === undefined ? 'http' : 'https');
+  const { storeDir } = session;
+  const agent = await (storeDir === undefined ? agentOf(tls === undefined ? 'http' : 'https') : agentOfStore(storeDir));
   return {
     origin: `${tls === undefined ? 'http' : 'https'}://${address}`,
     options: { ...tls, agent, headers: token === undefined ? {} : { authorization: `Bearer ${token}` } },
@@ -70,7 +83,7 @@ export const fetchText = async (
   path: string,
   accepted: readonly number[] = [200, 503],
 ): Promise<string> => {
-  const connection = await connectionTo(session, address);
+  const connection = await httpConnectionTo(session, address);
   const [{ get }, { text }] = await Promise.all([
     connection.origin.startsWith('https:') ? import('node:https') : import('node:http'),
     import('node:stream/consumers'),
@@ -102,7 +115,7 @@ export const openSocket = async (
   path: string,
   { onMessage, onError, onClose }: SocketEvents,
 ): Promise<WebSocket> => {
-  const [connection, { WebSocket }] = await Promise.all([connectionTo(session, address), import('ws')]);
+  const [connection, { WebSocket }] = await Promise.all([httpConnectionTo(session, address), import('ws')]);
   // The types of ws misdeclare checkServerIdentity.
   return new WebSocket(connection.origin.replace(/^http/, 'ws') + path, connection.options as object)
     .on('message', (data) => onMessage(data as Buffer))

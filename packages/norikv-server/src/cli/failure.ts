@@ -19,6 +19,7 @@ export const STARTUP_EXIT: Readonly<Record<StartupErrorCode, ExitCode>> = {
   DATA_DIR_NOT_WRITABLE: EXIT.failed,
   DATA_DIR_FOREIGN: EXIT.needsHelp,
   DATA_DIR_OTHER_NODE: EXIT.needsHelp,
+  DATA_DIR_IN_CLUSTER: EXIT.needsHelp,
   DATA_DIR_LOST: EXIT.needsHelp,
   DATA_DIR_NEWER_FORMAT: EXIT.needsHelp,
   DATA_CORRUPT: EXIT.needsHelp,

@@ -2,20 +2,24 @@
 import { join } from 'node:path';
 import { type Command, Option } from 'commander';
 import type { Credentials, NoriClient, NoriError } from 'norikv-client';
+import { EMBEDDED_ADDRESS } from '../config/address.js';
 import { ConfigError } from '../config/config-error.js';
 import { trimmed } from '../config/text.js';
 import { addressVariable, misspeltVariables, nonEmptyVariable } from '../config/variables.js';
 import { displayKey } from '../domain/display-text.js';
-import { parseChoice, parseEndpoints, parseInteger, parsePath, parseScheme } from './arguments.js';
+import { parseChoice, parseEndpoints, parseInteger, parsePath, parseScheme, parseStoreDir } from './arguments.js';
 import { usageFailure } from './failure.js';
 import { type OutputFormat, withExitCleanup } from './output.js';
 import { shellWord } from './shell-syntax.js';
+import { dialerOfStore } from './store-dialer.js';
 
 const TIMEOUT_DEFAULT_MS = 10_000;
 const TIMEOUT_MAX_MS = 3_600_000;
 
 export interface SessionOptions {
   readonly endpoints: readonly string[];
+  /** Set for `file:DIR`: the directory of a store that a program has open. Every connection then goes to that. */
+  readonly storeDir?: string | undefined;
   readonly output: OutputFormat;
   /** The timeout of one operation. */
   readonly timeoutMs: number;
@@ -35,7 +39,10 @@ interface GlobalFlags {
 export const addSessionOptions = (program: Command): Command =>
   program
     .addOption(
-      new Option('--endpoints <HOST:PORT,...>', 'client addresses of the nodes to contact')
+      new Option(
+        '--endpoints <HOST:PORT,...>',
+        'client addresses of the nodes to contact, or file:DIR for an open store',
+      )
         .default('127.0.0.1:7447')
         .env('NORIKV_ENDPOINTS'),
     )
@@ -72,8 +79,10 @@ export const sessionOptions = (command: Command): SessionOptions => {
   const given = command.optsWithGlobals<GlobalFlags>();
   if (command.getOptionValueSourceWithGlobals('endpoints') === 'env') variable('NORIKV_ENDPOINTS');
   let credentials: Promise<Credentials> | undefined;
+  const storeDir = parseStoreDir(given.endpoints);
   return {
-    endpoints: parseEndpoints(given.endpoints),
+    endpoints: storeDir === undefined ? parseEndpoints(given.endpoints) : [EMBEDDED_ADDRESS],
+    storeDir,
     output: outputFormatOf(command),
     timeoutMs: parseInteger('--timeout-ms', given.timeoutMs, 1, TIMEOUT_MAX_MS),
     credentials: () => (credentials ??= loadCredentials(command)),
@@ -85,6 +94,10 @@ const loadCredentials = async (command: Command): Promise<Credentials> => {
   const address = command.getOptionValueSourceWithGlobals('endpoints') === 'default' && addressVariable(process.env);
   // The default endpoint may belong to another cluster.
   if (address) throw usageFailure(`${address} does not select the cluster; pass --endpoints, or set NORIKV_ENDPOINTS`);
+  if (parseStoreDir(given.endpoints) !== undefined) {
+    // The directory's permissions protect a store, and the variables may be meant for a cluster.
+    return new (await import('norikv-client')).Credentials({ endpoints: EMBEDDED_ADDRESS, tls: false }, {});
+  }
   const scheme = parseScheme(given.endpoints);
   if (scheme === 'http' && given.certsDir !== undefined) {
     throw usageFailure('--certs-dir selects TLS, but the endpoints begin with http://; remove one of the two');
@@ -114,7 +127,8 @@ export const withClient = async <T>(options: SessionOptions, use: (client: NoriC
   const { tls, token = '' } = await options.credentials();
   // The SDK has the same default. Without an explicit timeout it gives up sooner on a node that is not listening.
   const timeout = timeoutMs === TIMEOUT_DEFAULT_MS ? {} : { timeoutMs };
-  const client = await NoriClient.connect({ endpoints, tls, token, ...timeout });
+  const way = options.storeDir === undefined ? {} : { dial: await dialerOfStore(options.storeDir) };
+  const client = await NoriClient.connectThrough(way, { endpoints, tls, token, ...timeout });
   try {
     return await use(client);
   } finally {

@@ -68,3 +68,6 @@ export const isLoopback = (host: string): boolean => {
 
 /** Whether the host stands for all addresses of the machine. */
 export const isWildcard = (host: string): boolean => host === '0.0.0.0' || host === '::';
+
+/** Stands for the address of an embedded node in its cluster map. Nothing resolves or dials it. */
+export const EMBEDDED_ADDRESS = 'embedded:1';

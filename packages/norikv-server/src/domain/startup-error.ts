@@ -7,6 +7,8 @@ export type StartupErrorCode =
   | 'DATA_DIR_FOREIGN'
   | 'DATA_DIR_NEWER_FORMAT'
   | 'DATA_DIR_OTHER_NODE'
+  /** `openStore` was given the directory of a node that has peers. */
+  | 'DATA_DIR_IN_CLUSTER'
   /** The directory was deleted, moved or replaced while the node ran. */
   | 'DATA_DIR_LOST'
   | 'DATA_CORRUPT'

@@ -1,4 +1,4 @@
-// Where a test cluster keeps its files: in a temporary directory, or in the `dataDir` of the embedded mode. Both hold
+// Where a test cluster keeps its files: in a temporary directory, or in its `dataDir`. Both hold
 // an ordinary data directory for each node, and `certs` if the cluster is secure. The nodes' identity files are the
 // only record of the cluster's layout.
 import { randomBytes } from 'node:crypto';

@@ -22,7 +22,7 @@ export const findThreadScript = (script: Script): string => {
   throw new TestClusterError(
     'NODE_FAILED',
     `Cannot find the thread script ${script}.cjs next to ${moduleUrl ?? 'a module without import.meta.url'}. ` +
-      'Embedded mode and test clusters cannot be bundled: mark the package as external, and ship it in node_modules. ' +
+      'Unlike openStore, a test cluster cannot be bundled: mark the package as external, and ship it in node_modules. ' +
       "With Next.js, set serverExternalPackages: ['norikv']; with esbuild, pass --external:norikv. " +
       'In a checkout, build the package.',
   );

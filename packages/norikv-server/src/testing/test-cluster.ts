@@ -21,7 +21,8 @@ export interface TestClusterOptions {
   /**
    * Keeps the data in this directory, which is created if missing, and syncs every write. A later start with the same
    * directory finds the data again, and takes `nodes` and `replicationGroups` from there. If it is omitted, the data is
-   * in a temporary directory that is removed with the cluster. `undefined` is refused.
+   * in a temporary directory that is removed with the cluster. `undefined` is refused. To keep a program's data, use
+   * `openStore` of `norikv/embedded`.
    */
   readonly dataDir?: string;
   /** The number of nodes, 1 to 9. Default: 3. */

@@ -14,15 +14,14 @@ const tableLimits = (maxOpenFiles: number | undefined): NonNullable<NodeHost['ta
 };
 
 /** A host for one node, whose four ports and tables stay within the process's limit of open files. */
-export const withinFileLimit = (host: NodeHost, config: NodeConfig): NodeHost => {
+export const withinFileLimit = <Host extends NodeHost>(host: Host, config: NodeConfig): Host => {
   const requiresTokens = securityModesOf(config).auth === 'require';
   const { openFilesMax } = nodeProcessReaders;
   const { tables, handshakes } = planOpenFiles(openFilesMax() ?? Number.POSITIVE_INFINITY, requiresTokens);
   /** Set by `ports`, which a node calls first. */
   let limits: ConnectionLimits;
   let gossipRefusals = 0;
-  return {
-    ...host,
+  const limited: NodeHost = {
     ports: (deps) => {
       const { clock, meter, logger, node } = deps;
       const peers = (): number => Math.max(0, node.cluster().nodes.length - 1);
@@ -49,4 +48,5 @@ export const withinFileLimit = (host: NodeHost, config: NodeConfig): NodeHost =>
         return onSample({ ...sample, connections: limits.health() });
       }),
   };
+  return { ...host, ...limited };
 };

@@ -8,7 +8,7 @@ import { type Meter, MetricRegistry } from 'nori-observe';
 import { version } from '../../package.json';
 import { EventHub } from '../adapters/http/event-hub.js';
 import type { DataDir } from '../adapters/storage/data-dir.js';
-import { Telemetry, type TelemetryOptions } from '../adapters/telemetry/telemetry.js';
+import type { Telemetry, TelemetryOptions } from '../adapters/telemetry/telemetry.js';
 import { shareOfWorker, sizeForLimits } from '../config/memory-budget.js';
 import type { NodeConfig } from '../config/node-config.js';
 import { ActivitySampler } from '../core/activity/activity-sampler.js';
@@ -69,7 +69,7 @@ export interface NodeContext extends NodeHealthDependencies {
   readonly random: () => number;
   readonly randomBytes: (length: number) => Uint8Array;
   readonly events: EventHub;
-  readonly telemetry: Telemetry;
+  readonly telemetry: Telemetry | undefined;
   readonly slow: SlowOperations;
   readonly sampler: ActivitySampler;
   /** Serves callers that do not route requests to leaders themselves. */
@@ -124,7 +124,7 @@ export const createContext = (host: NodeHost, config: NodeConfig, dependencies: 
       parts.opened?.log.setLeaderEligible(status.state !== 'skewed');
     },
   });
-  const telemetry = new Telemetry(dependencies.telemetry ?? {}, { nodeId, version, registry, clock, logger });
+  const telemetry = host.telemetry?.(dependencies.telemetry ?? {}, { nodeId, version, registry, clock, logger });
   const shardOf = (key: Uint8Array): number | undefined => parts.router?.shardOf(key);
   const slow = new SlowOperations({ slowMs: config.slowOperationMs ?? 0, clock, meter, logger, shardOf });
   const init = new InitRequests(clock);

@@ -7,10 +7,12 @@ import type { PeerConnections } from '../adapters/peer/peer-transport.js';
 import type { WorkerLink } from '../adapters/process/worker-link.js';
 import type { RestartWatcher } from '../adapters/restart/restart-watcher.js';
 import type { ProcessSample } from '../adapters/telemetry/monitoring-input.js';
+import type { Telemetry, TelemetryDependencies, TelemetryOptions } from '../adapters/telemetry/telemetry.js';
 import type { ProcessMemory } from '../config/memory-budget.js';
 import type { MemoryLimits } from '../domain/memory-limits.js';
 import type { Membership } from '../ports/membership.js';
-import type { ListenerDependencies, Listeners } from './listeners.js';
+import type { ListenerDependencies } from './access.js';
+import type { Listeners } from './listeners.js';
 
 export type NodeListeners = Pick<
   Listeners,
@@ -32,6 +34,11 @@ export interface NodeHost {
   readonly link?: WorkerLink;
   /** Set if `norikv start` runs the node in a single process. The node starts and closes it. */
   readonly restartWatcher?: RestartWatcher;
+  /** Set if the node cannot have peers: the error for a directory that has some. */
+  readonly refusePeers?: (others: readonly string[]) => Error;
+  readonly dashboardFile?: URL | undefined;
+  /** Creates the exporters. Default: the node exports nothing. */
+  telemetry?(options: TelemetryOptions, deps: TelemetryDependencies): Telemetry;
   /** Creates the client-facing listeners. */
   ports(deps: ListenerDependencies): NodeListeners;
   /** How many more connections a listener accepts. Default: any number. */

@@ -33,6 +33,7 @@ export const openCluster = async (options: ClusterOptions): Promise<ClusterRunti
   if (!isBlank) meta = await openMeta(options, guard);
   const others = [...(meta?.state.nodes.values() ?? [])].filter(({ id }) => id !== config.nodeId);
   const hasPeers = config.join.length > 0 || others.length > 0 || hasUnknownPeers(dataDir, meta);
+  if (hasPeers && options.host.refusePeers) throw options.host.refusePeers(others.map(({ id }) => id));
   if (config.join.length === 0 && others.some(({ id }) => hostOf(id) !== hostOf(config.nodeId))) {
     logger.warn(
       {},

@@ -8,11 +8,13 @@ import { SwimMembership } from '../adapters/membership/swim-membership.js';
 import { heapLimitBytes, heapUsedBytes } from '../adapters/process/heap-usage.js';
 import { machineCores, machineIdleMs } from '../adapters/process/machine-cores.js';
 import { diskSpace } from '../adapters/telemetry/disk-space.js';
+import { Telemetry } from '../adapters/telemetry/telemetry.js';
 import { machineMemory } from '../config/machine-memory.js';
 import { workersForCores } from '../config/workers.js';
 import type { CpuTimes } from '../core/health/health-input.js';
 import { Listeners } from './listeners.js';
-import type { NodeHost } from './node-host.js';
+import { serveSecurity } from './security.js';
+import type { InspectingHost } from './start.js';
 
 /** Sampling more often would account for a tenth of an idle node's CPU time. */
 const SAMPLE_INTERVAL_MS = 2000;
@@ -28,7 +30,9 @@ const cpuTimes = (loopBusyMs: number, processMs: number): CpuTimes => {
   return { loopBusyMs, processMs, machineIdleMs, cores, workersFitting: workersForCores(cores) };
 };
 
-export const systemHost: NodeHost = {
+export const systemHost: InspectingHost = {
+  security: serveSecurity,
+  telemetry: (options, deps) => new Telemetry(options, deps),
   ports: (deps) => new Listeners(deps),
   membership: (options) => SwimMembership.start(options),
   // The node's configuration has already refused plaintext beyond loopback, unless its owner allows that.

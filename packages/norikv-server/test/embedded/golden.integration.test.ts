@@ -1,6 +1,7 @@
-// Directories of the embedded mode, with what an application keeps beside them: cursors of pages and watches, and keys
+// Directories of embedded stores, with what an application keeps beside them: cursors of pages and watches, and keys
 // of key formats. NORI_UPDATE_GOLDEN=embedded-NAME writes a missing set, and `scripts/golden.sh` does that with a
-// release. Existing sets are never changed. Their secrets protect nothing.
+// release. Existing sets are never changed. That of 0.8.0 comes from `startTestCluster` with `dataDir`.
+// Its secrets protect nothing.
 import { existsSync, mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -8,7 +9,7 @@ import { brotliCompressSync, brotliDecompressSync } from 'node:zlib';
 import type { Change, NoriClient } from 'norikv-client';
 import { date, float, integer, keyFormat, tag, text } from 'norikv-client/keys';
 import { expect, test } from 'vitest';
-import { startTestCluster } from '../../src/testing.js';
+import { openStore } from '../../src/embedded.js';
 import { withDirectory } from '../cli/norikv.js';
 
 const FOLDER = fileURLToPath(new URL('./golden', import.meta.url));
@@ -92,10 +93,9 @@ const writeInitial = async (db: NoriClient): Promise<Saved['initial']> => {
 };
 
 const write = async (dataDir: string, path: string): Promise<void> => {
-  const cluster = await startTestCluster({ dataDir, nodes: 1, replicationGroups: 4 });
-  const db = cluster.client;
+  const db = await openStore(dataDir);
   const saved = { pages: await writePages(db), watches: await writeWatches(db), initial: await writeInitial(db) };
-  await cluster.close();
+  await db.close();
   const files = readdirSync(dataDir, { recursive: true, encoding: 'utf8' })
     .filter((name) => !name.includes('LOCK') && statSync(join(dataDir, name)).isFile())
     .map((name) => [name, readFileSync(join(dataDir, name), 'latin1')]);
@@ -147,8 +147,7 @@ test.each(readdirSync(FOLDER))(
         mkdirSync(dirname(join(dataDir, file)), { recursive: true, mode: 0o700 });
         writeFileSync(join(dataDir, file), content, { encoding: 'latin1', mode: 0o600 });
       }
-      await using cluster = await startTestCluster({ dataDir });
-      const db = cluster.client;
+      await using db = await openStore(dataDir);
       await checkKeys(db);
       for (const { options, keys } of saved.pages) expect(keysOf((await db.page(options)).entries)).toEqual(keys);
       await checkWatches(db, saved.watches);

@@ -2,44 +2,12 @@
 import { create, toBinary } from '@bufbuild/protobuf';
 import { BinaryWriter, WireType } from '@bufbuild/protobuf/wire';
 import type { ServiceImpl } from '@connectrpc/connect';
-import {
-  type ClusterView,
-  ClusterViewSchema,
-  KEY_HASH_NAME,
-  type Meta,
-  NodeState,
-  PROTOCOL_REVISION,
-  type WatchClusterResponse,
-  WatchClusterResponseSchema,
-} from 'norikv-protocol';
+import { ClusterViewSchema, type Meta, type WatchClusterResponse, WatchClusterResponseSchema } from 'norikv-protocol';
 import { linkedController } from '../../core/time/waiting.js';
 import type { ClusterSnapshot, KvNode } from '../../ports/kv.js';
+import { clusterView } from './cluster-view.js';
 import { LatestValue } from './latest-value.js';
 import { toInteger } from './request-fields.js';
-
-const NODE_STATES = {
-  alive: NodeState.ALIVE,
-  suspect: NodeState.SUSPECT,
-  dead: NodeState.DEAD,
-  left: NodeState.LEFT,
-} as const;
-
-/** A snapshot of the cluster as the protocol's message. */
-const clusterView = (cluster: ClusterSnapshot): ClusterView =>
-  create(ClusterViewSchema, {
-    clusterId: cluster.clusterId,
-    epoch: BigInt(cluster.epoch),
-    shardCount: cluster.shardCount,
-    replicationFactor: cluster.replicationFactor,
-    keyHash: KEY_HASH_NAME,
-    nodes: cluster.nodes.map((node) => ({ ...node, state: NODE_STATES[node.state] })),
-    shardLeaders: [...cluster.shardLeaders],
-    stores: cluster.stores.map((store) => ({ ...store })),
-    shardTerms: cluster.shardTerms.map(BigInt),
-    shardReplicaCounts: [...cluster.replicaCounts],
-    shardReplicas: [...cluster.replicas],
-    protocolRevision: PROTOCOL_REVISION,
-  });
 
 const encodedResponses = new WeakMap<ClusterSnapshot, WatchClusterResponse>();
 

@@ -9,7 +9,7 @@ import { ClientPort } from '../../../src/adapters/rpc/client-port.js';
 import { RequestMetrics } from '../../../src/adapters/telemetry/request-metrics.js';
 import { NodeError } from '../../../src/domain/node-error.js';
 import { startNodeOn } from '../../../src/node.js';
-import { createAccess } from '../../../src/wiring/listeners.js';
+import { createAccess } from '../../../src/wiring/access.js';
 import { recordAppliesOf } from './applied-log.js';
 import { useClock } from './virtual-time.js';
 

@@ -58,6 +58,14 @@ export const dataOutdated = (evidence: string): StartupError =>
       'Offline copies must be put back on all nodes at once.',
   );
 
+export const namesTooLong = (cause?: unknown): StartupError =>
+  new StartupError(
+    'ADDRESS_UNUSABLE',
+    'The names in --rpc-addr, --peer-addr, --http-addr and --zone are too long for gossip metadata, ' +
+      'which is limited to 512 bytes in total. Use shorter ones.',
+    { cause },
+  );
+
 /** The `DATA_CORRUPT` error for a file that the node cannot start without. @param what a clause that names the file */
 export const dataCorrupt = (what: string, cause?: unknown): StartupError =>
   new StartupError(

@@ -1,8 +1,7 @@
 // Builds the descriptor that a starting node gossips.
 
 import { X509Certificate } from 'node:crypto';
-import { coversHost } from '../adapters/credentials/certificate-check.js';
-import { namesTooLong } from '../adapters/membership/swim-membership.js';
+import { coversHost } from '../adapters/net/covers-host.js';
 import { type Address, formatAddress, isIpAddress, parseAddress } from '../config/address.js';
 import type { NodeConfig } from '../config/node-config.js';
 import { MEMBERS_KEY_MAX, membersKey } from '../domain/cluster/bootstrap.js';
@@ -16,6 +15,7 @@ import {
   PROTOCOL_VERSION,
 } from '../domain/cluster/node-descriptor.js';
 import { limitsOf } from '../domain/memory-limits.js';
+import { namesTooLong } from '../domain/startup-error.js';
 import type { ClusterOptions } from './cluster-context.js';
 
 const formedMembers = ({ dataDir: { identity } }: ClusterOptions): string =>

@@ -1,7 +1,7 @@
 import type { Clock } from 'nori-io';
 import type { Meter } from 'nori-observe';
-import { coversHost } from '../adapters/credentials/certificate-check.js';
 import { CredentialsDirectory, credentialNeedsOf } from '../adapters/credentials/credentials-directory.js';
+import { coversHost } from '../adapters/net/covers-host.js';
 import { TlsFrontEnd } from '../adapters/net/tls-front-end.js';
 import { isWildcard, parseAddress } from '../config/address.js';
 import type { NodeConfig } from '../config/node-config.js';

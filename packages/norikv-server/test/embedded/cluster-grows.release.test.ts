@@ -42,7 +42,6 @@ test('a store is served by a node, opens again, grows to three nodes, and is the
   const endpoints = nodes.slice(1).map(({ rpc }) => rpc);
   const isSafe = () => norikv(['status', '--safe-to-stop', 'n1', '--endpoints', endpoints.join()]);
   await eventually(async () => expect((await isSafe()).code).toBe(0), { timeoutMs: 90_000 });
-  await nodes[0].stop();
 
   await using db = await NoriClient.connect({ endpoints });
   expect(await db.get('key')).toMatchObject({ version, expiresAtMs: expect.any(Number) });
@@ -52,6 +51,8 @@ test('a store is served by a node, opens again, grows to three nodes, and is the
     expect(changes[0].value).toBe('1');
     break;
   }
+  await nodes[0].stop();
+  expect(await db.increment('count')).toBe(5);
   await expect(openStore(dir)).rejects.toMatchObject({
     code: 'DATA_DIR_IN_CLUSTER',
     message: expect.stringContaining('(n2, n3)'),

@@ -1,6 +1,5 @@
 // Validates a node's certificate, key and CA bundle together. Every error names the file and the fix.
 import type { X509Certificate } from 'node:crypto';
-import { isIP } from 'node:net';
 import { duplexPair } from 'node:stream';
 import { connect, createServer } from 'node:tls';
 import { withTrustAnchors } from 'nori-raft/tcp-transport';
@@ -38,15 +37,6 @@ export interface NodeCertificate {
   readonly lifetimeMs: number;
   readonly caLifetimeMs: number | undefined;
 }
-
-/** Whether a client that dials `host`, a name or an IP address, accepts the certificate. */
-export const coversHost = (certificate: X509Certificate, host: string): boolean => {
-  const bare = host.replace(/%.*|\.$/, '');
-  if (isIP(bare) !== 0) return certificate.checkIP(bare) !== undefined;
-  // OpenSSL reads a leading dot as "any subdomain".
-  if (!/^\w[\w.-]*$/.test(bare)) return false;
-  return certificate.checkHost(bare, { subject: 'never', partialWildcards: false }) !== undefined;
-};
 
 /** @throws CredentialsError for the first problem found */
 export const checkCertificate = async (

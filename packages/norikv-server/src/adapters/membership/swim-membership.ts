@@ -15,7 +15,7 @@ import { type Address, formatAddress, parseAddress } from '../../config/address.
 import { hostOf } from '../../domain/cluster/hosts.js';
 import { isSameLineage } from '../../domain/cluster/lineage.js';
 import { clusterOf, decodeDescriptor } from '../../domain/cluster/node-descriptor.js';
-import { StartupError } from '../../domain/startup-error.js';
+import { namesTooLong, StartupError } from '../../domain/startup-error.js';
 import type { Logger } from '../../ports/logger.js';
 import type { Membership, MembershipPolicy, Peer } from '../../ports/membership.js';
 import type { PeerSecurity } from '../peer/peer-security.js';
@@ -278,14 +278,6 @@ const idInUse = (id: string, where: string | undefined, cause?: unknown): Startu
     `Another running node${where === undefined ? '' : ` at ${where}`} has the ID ${id}. ` +
       'Stop that node first, or give this one another --node-id. ' +
       'If this data directory is a copy, name only the nodes of the copy in --join.',
-    { cause },
-  );
-
-export const namesTooLong = (cause?: unknown): StartupError =>
-  new StartupError(
-    'ADDRESS_UNUSABLE',
-    'The names in --rpc-addr, --peer-addr, --http-addr and --zone are too long for gossip metadata, ' +
-      'which is limited to 512 bytes in total. Use shorter ones.',
     { cause },
   );
 

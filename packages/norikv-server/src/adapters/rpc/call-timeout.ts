@@ -1,7 +1,7 @@
 // Parses the timeout headers of gRPC and Connect, and enforces them while a request arrives.
 import type { Clock } from 'nori-io';
 import { NodeError } from '../../domain/node-error.js';
-import { toConnectError } from './error-details.js';
+import { toConnectError } from './connect-errors.js';
 
 /** Longest timeout that timers can hold, 24 days. */
 const TIMEOUT_MS_MAX = 2 ** 31 - 1;

@@ -28,7 +28,7 @@ import { rpcOrigin } from '../telemetry/call-origin.js';
 import type { RequestMetrics } from '../telemetry/request-metrics.js';
 import { grpcTimeoutError, grpcTimeoutMs } from './call-timeout.js';
 import { checkCluster } from './cluster-check.js';
-import { toConnectError } from './error-details.js';
+import { toConnectError } from './connect-errors.js';
 import { HEALTH_CHECK_PATH, HealthChecks } from './health-checks.js';
 import { methodEndpoint } from './method-needs.js';
 import type { RunnerContext } from './operation-runner.js';

@@ -9,7 +9,7 @@ import { NodeError } from '../../domain/node-error.js';
 import { readBody } from '../http/read-body.js';
 import type { DisconnectSignal } from '../requests/single-operation.js';
 import { incompleteRequest } from './call-timeout.js';
-import { toConnectError } from './error-details.js';
+import { toConnectError } from './connect-errors.js';
 import type { RunnerContext } from './operation-runner.js';
 import { gzip } from './request-limit.js';
 import type { CallContext } from './unary-calls.js';

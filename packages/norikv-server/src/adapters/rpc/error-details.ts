@@ -1,14 +1,6 @@
-// Converts node errors for clients: to an `ErrorDetail` in frames, and to a `ConnectError` with that detail in calls.
+// Converts node errors to the `ErrorDetail` that clients get.
 import { create } from '@bufbuild/protobuf';
-import { type Code, ConnectError } from '@connectrpc/connect';
-import {
-  ERROR_TABLE,
-  type ErrorCode,
-  type ErrorCodeName,
-  type ErrorDetail,
-  ErrorDetailSchema,
-  ProtocolError,
-} from 'norikv-protocol';
+import { ERROR_TABLE, type ErrorCode, type ErrorDetail, ErrorDetailSchema, ProtocolError } from 'norikv-protocol';
 import { NodeError } from '../../domain/node-error.js';
 
 const RETRY_AFTER_MS_MAX = 0xffffffff;
@@ -38,20 +30,3 @@ export const toNodeError = (reason: unknown): NodeError => {
   const message = reason instanceof Error ? reason.message : String(reason);
   return new NodeError('INTERNAL', `Internal error: ${message}`, { cause: reason });
 };
-
-/** Converts a thrown value to a `ConnectError` with an `ErrorDetail`. A `ConnectError` is returned unchanged. */
-export const toConnectError = (reason: unknown): ConnectError => {
-  if (reason instanceof ConnectError) return reason;
-  const error = toNodeError(reason);
-  return new ConnectError(
-    error.message,
-    ERROR_TABLE[error.code].grpcStatus as Code,
-    undefined,
-    [{ desc: ErrorDetailSchema, value: errorDetail(error) }],
-    error,
-  );
-};
-
-/** An error raised by the transport itself. */
-export const connectError = (code: ErrorCodeName, message: string): ConnectError =>
-  toConnectError(new NodeError(code, message));

@@ -7,7 +7,7 @@ import type { Account } from '../../core/admission/account.js';
 import { LIGHT } from '../../domain/memory-limits.js';
 import type { TurnLimiter } from '../net/turn-limiter.js';
 import { BodyBuffer } from '../requests/body-buffer.js';
-import { connectError, toConnectError } from './error-details.js';
+import { connectError, toConnectError } from './connect-errors.js';
 
 /** The message for an oversized request. `bytes` is "more" if counting stopped at the limit. */
 export const tooLargeText = (bytes: number | 'more', limit: number = LIMITS.requestBytesMax): string =>

@@ -3,9 +3,9 @@ import { existsSync } from 'node:fs';
 import { readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { notAfterMs } from '../../adapters/credentials/certificate-chain.js';
-import { coversHost } from '../../adapters/credentials/certificate-check.js';
 import { NODE_FILES } from '../../adapters/credentials/file-names.js';
 import { parseCertificates } from '../../adapters/credentials/pem.js';
+import { coversHost } from '../../adapters/net/covers-host.js';
 import {
   describeNodeCertificate,
   LOOPBACK_HOSTS,

@@ -10,7 +10,7 @@ import { RecordingMeter } from 'nori-observe';
 import { Rng, seedFromEnv, until } from 'nori-testkit';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { WebSocket } from 'ws';
-import { coversHost } from '../../../src/adapters/credentials/certificate-check.js';
+import { coversHost } from '../../../src/adapters/net/covers-host.js';
 import { TlsFrontEnd } from '../../../src/adapters/net/tls-front-end.js';
 import type { PortName } from '../../../src/adapters/net/tls-reporter.js';
 import { createCa, issueCertificate } from '../../../src/adapters/pki/certificates.js';

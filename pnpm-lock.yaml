@@ -105,6 +105,9 @@ importers:
 
   bench:
     dependencies:
+      '@deno/kv':
+        specifier: 0.14.2
+        version: 0.14.2
       classic-level:
         specifier: 3.0.0
         version: 3.0.0
@@ -956,6 +959,41 @@ packages:
   '@csstools/css-tokenizer@3.0.4':
     resolution: {integrity: sha512-Vd/9EVDiu6PPJt9yAh6roZP6El1xHrdvIVGjyBsHR0RYwNHgL7FJPyIIW4fANJNG6FtyZfvlRPpFI4ZM/lubvw==}
     engines: {node: '>=18'}
+
+  '@deno/kv-darwin-arm64@0.14.2':
+    resolution: {integrity: sha512-C6bRpvNaDXpXxYBokg1+Q0/2hAX5AcGLv9Q6dRNKmUMzuVuDb4Oucd0Gtai78cZRVbc2r91s6iTar+XL75jK7A==}
+    engines: {node: '>= 18'}
+    cpu: [arm64]
+    os: [darwin]
+
+  '@deno/kv-darwin-x64@0.14.2':
+    resolution: {integrity: sha512-rxJXEpO8qy6pqfymroyfYjH8inY5Wc5UuvgVmqXTx2hm+FAC9sM2Q9QFx5H4749FUQtVFwYCw51SYYABANhK6Q==}
+    engines: {node: '>= 18'}
+    cpu: [x64]
+    os: [darwin]
+
+  '@deno/kv-linux-arm64-gnu@0.14.2':
+    resolution: {integrity: sha512-C/fj/b3vXJv7ukf8eLT+8dWeMEDHm56/YXIcKlwef+m8j1t7lhwiS7G13goyp1pzl18YsiJhNv0REWcsQcGjpg==}
+    engines: {node: '>= 18'}
+    cpu: [arm64]
+    os: [linux]
+    libc: [glibc]
+
+  '@deno/kv-linux-x64-gnu@0.14.2':
+    resolution: {integrity: sha512-xUwx37RP0/3JJiKn09jNvuXwWNM2y1mhprSH1qrkfCvCH6KVHDfNMhOOJDi7n/zKv7GZtM+9sE3YhbafOLeuYA==}
+    engines: {node: '>= 18'}
+    cpu: [x64]
+    os: [linux]
+    libc: [glibc]
+
+  '@deno/kv-win32-x64-msvc@0.14.2':
+    resolution: {integrity: sha512-q/UAYlrUKnm4sAK9RIQcuZGFzAY7K4/pCU2thLeBro4Oe6XX3S3G13/m19MmlxOYiC2KumZ3tGYStLMObM6/eQ==}
+    engines: {node: '>= 18'}
+    cpu: [x64]
+    os: [win32]
+
+  '@deno/kv@0.14.2':
+    resolution: {integrity: sha512-yEb3bVCx5/qoj58tcWrRhX3uJgT66XliUbJflCPMD8IaUUEm39GV0LZHV5+BVoRCw0tcdyW43D9V1nxCekRRwQ==}
 
   '@dnsquery/dns-packet@6.1.1':
     resolution: {integrity: sha512-WXTuFvL3G+74SchFAtz3FgIYVOe196ycvGsMgvSH/8Goptb1qpIQtIuM4SOK9G9lhMWYpHxnXyy544ZhluFOew==}
@@ -6045,6 +6083,29 @@ snapshots:
       '@csstools/css-tokenizer': 3.0.4
 
   '@csstools/css-tokenizer@3.0.4': {}
+
+  '@deno/kv-darwin-arm64@0.14.2':
+    optional: true
+
+  '@deno/kv-darwin-x64@0.14.2':
+    optional: true
+
+  '@deno/kv-linux-arm64-gnu@0.14.2':
+    optional: true
+
+  '@deno/kv-linux-x64-gnu@0.14.2':
+    optional: true
+
+  '@deno/kv-win32-x64-msvc@0.14.2':
+    optional: true
+
+  '@deno/kv@0.14.2':
+    optionalDependencies:
+      '@deno/kv-darwin-arm64': 0.14.2
+      '@deno/kv-darwin-x64': 0.14.2
+      '@deno/kv-linux-arm64-gnu': 0.14.2
+      '@deno/kv-linux-x64-gnu': 0.14.2
+      '@deno/kv-win32-x64-msvc': 0.14.2
 
   '@dnsquery/dns-packet@6.1.1':
     dependencies:

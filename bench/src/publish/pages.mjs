@@ -26,6 +26,7 @@ const STORES = {
   redis: 'Valkey',
   'classic-level': 'LevelDB',
   lmdb: 'LMDB',
+  'deno-kv': 'Deno KV',
   'raft-wal': 'hashicorp/raft, raft-wal',
   'raft-boltdb': 'hashicorp/raft, Bolt',
 };
@@ -41,6 +42,7 @@ const NAMES = {
 };
 const OWN_NAMES = {
   workers: 'Four workers',
+  'open-store': 'openStore',
   storage: 'nori-lsm',
   embedding: 'nori-lsm',
   'after-idle': 'First 2 s',
@@ -51,7 +53,7 @@ const OWN_NAMES = {
   'multi-raft': 'RaftNode',
 };
 /** By suite, the prefix of a row that measures a library instead of the server. */
-const LIBRARIES = { storage: 'nori-lsm: ', embedding: 'nori-lsm: ', raft: 'nori-raft: ' };
+const LIBRARIES = { 'open-store': 'openStore: ', storage: 'nori-lsm: ', embedding: 'nori-lsm: ', raft: 'nori-raft: ' };
 const SHARDED_NAMES = { [MANY_GROUPS]: '24 Raft groups: ', [SPREAD_GROUPS]: '24 Raft groups, spread leaders: ' };
 const PROGRAMS = [
   'etcd',
@@ -59,6 +61,7 @@ const PROGRAMS = [
   'ioredis',
   'classic-level',
   'lmdb',
+  '@deno/kv',
   'hashicorp/raft',
   'hashicorp/raft-wal',
   'hashicorp/raft-boltdb',

@@ -199,6 +199,22 @@ export const TABLES = {
       row(`${name}-cpu`, `CPU of all processes per ${name}`, from('workers', name, 'cpuMicros'), cost(microseconds)),
     ]),
   },
+  'open-store': {
+    peers: ['deno-kv'],
+    rows: [
+      row('store-cpu', 'a process with one put: CPU time', from('open-store', 'start', 'cpuMs'), cost(milliseconds)),
+      row(
+        'store-memory',
+        'a process with one put: peak memory',
+        from('open-store', 'start', 'peakMib'),
+        cost(mebibytes),
+      ),
+      row('store-put-64', 'puts, 64 callers', from('open-store', 'callers-64', 'putsPerSecond')),
+      row('store-get-64', 'gets, 64 callers', from('open-store', 'callers-64', 'getsPerSecond')),
+      row('store-put-1', 'puts, one caller', from('open-store', 'callers-1', 'putsPerSecond')),
+      row('store-get-1', 'gets, one caller', from('open-store', 'callers-1', 'getsPerSecond')),
+    ],
+  },
   storage: {
     peers: ['classic-level', 'lmdb'],
     rows: [

@@ -33,6 +33,7 @@ export const RUNS = {
   encryption: ['encryption put-512 cold-get cold-scan backup --rounds 4'],
   'after-idle': ['after-idle'],
   workers: ['workers put get scan'],
+  'open-store': ['open-store'],
   storage: ['storage put-batch put-durable get-sync get-awaited iterate queue', 'storage load open --rounds 1'],
   embedding: ['embedding start replace-close replace-exit'],
   raft: ['raft'],

@@ -1,6 +1,7 @@
 // The stores that NoriKV is compared with, and whether they can run here.
 import { etcdVersion, hashicorpVersions } from '../cluster/go-programs.mjs';
 import { findRedis } from '../cluster/peers.mjs';
+import { runProgram } from '../embedded/programs.mjs';
 import { runChild } from '../storage/children.mjs';
 import { inEmptyDirectory } from '../storage/directories.mjs';
 import { versionsOf } from '../storage/versions.mjs';
@@ -30,6 +31,10 @@ export const PROBES = {
   },
   'classic-level': embedded('classic-level'),
   lmdb: embedded('lmdb'),
+  'deno-kv': async () => {
+    await inEmptyDirectory('deno-kv', (dir) => runProgram('deno-kv', dir, 'start'));
+    return versionsOf(['@deno/kv']);
+  },
   'raft-wal': hashicorpVersions,
   'raft-boltdb': hashicorpVersions,
   [MANY_GROUPS]: async () => ({}),

@@ -5,6 +5,7 @@ const MANIFESTS = {
   'norikv-server': '../../../packages/norikv-server/package.json',
   ioredis: '../../node_modules/ioredis/package.json',
   'classic-level': '../../node_modules/classic-level/package.json',
+  '@deno/kv': '../../node_modules/@deno/kv/package.json',
   lmdb: '../../node_modules/lmdb/package.json',
 };
 

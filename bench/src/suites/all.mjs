@@ -9,6 +9,7 @@ import { compression } from './compression.mjs';
 import { coordination } from './coordination.mjs';
 import { diskReads } from './disk-reads.mjs';
 import { distant } from './distant.mjs';
+import { embeddedStore } from './embedded-store.mjs';
 import { embedding } from './embedding.mjs';
 import { encryption } from './encryption.mjs';
 import { everyday } from './everyday.mjs';
@@ -56,6 +57,7 @@ export const SUITES = {
   capacity,
   backup,
   restore,
+  'open-store': embeddedStore,
   storage,
   embedding,
   raft,

@@ -7,6 +7,9 @@ import { checkReplicasEqual, dataGroups, keyIn, plannedNodes } from '../../clust
 import type { SimulatedNode } from '../../cluster/simulated-node.js';
 import type { Simulation } from '../../runner/simulation.js';
 
+/** The damage revision of each store after a repair that this file has provoked. */
+export const repairedRevisions = new WeakMap<object, number>();
+
 /** Resolves with the results that `node` has reported when the check or its process ends. */
 export const runCheck = async (node: SimulatedNode, request: CheckRequest): Promise<GroupCheck[]> => {
   const integrity = node.parts?.integrity;
@@ -73,5 +76,7 @@ export const divergeAndRepair = async (sim: Simulation, rng: Rng): Promise<void>
     throw new Error(`A check does not repair the divergence: ${JSON.stringify(repaired)}`);
   }
   await checkReplicasEqual(sim, group);
+  const { store } = node.parts!.opened;
+  repairedRevisions.set(store, store.damage.revision);
   sim.count('divergence repaired');
 };

@@ -12,6 +12,7 @@ import type { NodeObserver, SimulatedNode } from '../../cluster/simulated-node.j
 import { listTables, TABLES_DIR } from '../../cluster/table-files.js';
 import type { Simulation } from '../../runner/simulation.js';
 import { because, type Feature } from '../feature.js';
+import { repairedRevisions } from '../repair/consistency-checks.js';
 import { scanAll } from './paging.js';
 
 const POWER_LOSSES_MAX = 5;
@@ -104,7 +105,8 @@ class ScanIndexOracle implements NodeObserver {
       const { store } = node.parts!.opened;
       await store.storage.integrity.scrub(async () => {}, new AbortController().signal);
       await this.#scanUntilRebuilt(node);
-      if (store.damage.revision > 0) throw new Error(`${node.nodeId} has marked a replica as damaged`);
+      if (store.damage.revision > (repairedRevisions.get(store) ?? 0))
+        throw new Error(`${node.nodeId} has marked a replica as damaged`);
     }
   }
 

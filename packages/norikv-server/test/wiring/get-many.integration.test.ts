@@ -55,3 +55,14 @@ test('a transaction view also returns the first values that fit, but a plain tra
     code: 'INVALID_ARGUMENT',
   });
 });
+
+test('a callback transaction that reads with it counts as one request for the automatic split', async () => {
+  const key = c.keyIn(1, 'counted');
+  const via = c.leaderOf(1);
+  const { service } = c.nodes[via];
+  service.takeRequests();
+  const { view } = await get([key], { getMany: 'keep', openView: 'transaction' }, via);
+  await get(['a'], { getMany: 'keep', view }, via);
+  expect(await c.settle(c.call({ view, writes: [putOf(key, '')] }, via))).toMatchObject({ ok: true });
+  expect(service.takeRequests()).toMatchObject({ writes: 1, spreadWrites: 0, spreadReads: 0 });
+});

@@ -14,12 +14,27 @@ export const getManyProblem = ({ checks, reads, writes, closeView }: TxnMessage)
  * A list that fits in one response is one read-only transaction. Any other is read in a snapshot, which stays open until
  * the last key has been read.
  *
- * @param run executes a message without `getMany`
+ * @param run executes a message as if it had no `getMany`
  * @param open opens a snapshot for the reads, and for any further keys if some follow
  * @param abandon closes a snapshot in the background
  * @throws NodeError
  */
-export const getMany = async (
+export const getMany = (
+  message: TxnMessage,
+  run: (message: TxnMessage) => Promise<TxnResult>,
+  open: (hasFurtherKeys: boolean) => Promise<Uint8Array>,
+  abandon: (view: Uint8Array) => void,
+): Promise<TxnResult> => {
+  const { reads, view, getMany: mode } = message;
+  // Most callback transactions read like this, so their message is not copied.
+  if (usesView(message) && (mode === 'keep' || view === undefined))
+    return readFirstKeys(reads, (first) =>
+      run(first === reads ? message : { ...message, getMany: undefined, reads: first }),
+    );
+  return getInOwnSnapshot(message, run, open, abandon);
+};
+
+const getInOwnSnapshot = async (
   { getMany: mode, ...message }: TxnMessage,
   run: (message: TxnMessage) => Promise<TxnResult>,
   open: (hasFurtherKeys: boolean) => Promise<Uint8Array>,

@@ -12,9 +12,7 @@ publicHoistPattern:
   - axe-core
   - fast-check
   - jest
-  - jest-29
   - jest-environment-jsdom
-  - jest-environment-jsdom-29
   - knip
   - nori-lsm
   - norikv-client
@@ -23,7 +21,6 @@ publicHoistPattern:
   - playwright-core
   - pnpm
   - publint
-  - tsup
   - turbo
   - vitest
 onlyBuiltDependencies:

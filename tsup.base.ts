@@ -1,91 +1,106 @@
-// The build of every package: ES modules, CommonJS copies and declarations in a flat dist/. Node always
-// loads the ES modules, also for `require`, so that no class exists twice in a process. CommonJS is for tools that
-// cannot load them, such as jest.
-import { writeFile } from 'node:fs/promises';
-import { join } from 'node:path';
+// The build of every package: ES modules, CommonJS copies and declarations in a flat dist/. Node always loads the ES
+// modules, also for `require`, so that no class exists twice in a process. CommonJS is for tools that cannot load them,
+// such as jest.
+//
+// A package imports its `dependencies`, and contains whatever else its sources import. The code is not minified, so a
+// stack trace needs no source map.
+import { readFileSync, writeFileSync } from 'node:fs';
+import { join, resolve } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import type { Metafile } from 'esbuild';
 import { defineConfig, type Options } from 'tsup';
 // @ts-expect-error a script without declarations
 import { writeCommonJs } from './scripts/build/commonjs.mjs';
 // @ts-expect-error a script without declarations
-import { BUILT_IN, lazyBuiltins, writeNotices } from './scripts/build/dependencies.mjs';
-// @ts-expect-error a script without declarations
 import { embedLz4 } from './scripts/build/embed-lz4.mjs';
+// @ts-expect-error a script without declarations
+import { noticesOf } from './scripts/build/notices.mjs';
+// @ts-expect-error a script without declarations
+import { asAscii } from './scripts/build/plugins.mjs';
 
 type Entries = Readonly<Record<string, string>>;
-const DIST = 'dist';
-/** Declarations take most of a build's time, and only packing needs them. `0` leaves them out. */
-const { NORI_DECLARATIONS } = process.env;
-/** The paths of tsconfig.base.json, relative to a package. */
-const PATHS = {
-  'nori-observe/invariants': ['../nori-observe/src/invariants.ts'],
-  'nori-observe/json': ['../nori-observe/src/json.ts'],
-  'nori-observe/option-names': ['../nori-observe/src/option-names.ts'],
+/** Modules that nori-observe does not export. Each package has its own copy. */
+const PRIVATE_MODULES = ['nori-observe/invariants', 'nori-observe/json', 'nori-observe/option-names'];
+
+/** Its paths lead to the sources of the other packages, which a build without the workspace's links needs too. */
+const TSCONFIG = fileURLToPath(new URL('tsconfig.json', import.meta.url));
+
+const readJson = (path: string) => JSON.parse(readFileSync(path, 'utf8'));
+
+/** The declarations take the types of a dependency from its build, which is quicker, and others from their sources. */
+const typePaths = (folder: string): Record<string, string[]> => {
+  const { dependencies = {} } = readJson(join(folder, 'package.json'));
+  const sources = Object.entries<[string]>(readJson(TSCONFIG).compilerOptions.paths);
+  return Object.fromEntries([
+    ...sources.map(([name, [path]]) => {
+      const isBuilt = name.split('/')[0]! in dependencies;
+      return [name, [join(TSCONFIG, '..', isBuilt ? path.replace(/src(.*)ts$/, 'dist$1d.cts') : path)]];
+    }),
+    ...PRIVATE_MODULES.map((name) => [name, [join(TSCONFIG, '../packages', `${name.replace('/', '/src/')}.ts`)]]),
+  ]);
 };
 
-/**
- * @param entries the package's entry points, by the name of the built file
- * @param programs executables: ES modules only, without declarations
- * @param ownTypes emits separate declarations for ES modules and CommonJS. Only for packages that export types of a
- * dependency that does so. Elsewhere a class is one type, and can be passed between the two module systems.
- * @param inlined modules of other packages that are built into this one, with the paths of their sources
- * @param buildsIn whether the dependencies of {@link BUILT_IN} are built into this package
- * @param plugins for esbuild
- */
-export const library = (
-  entries: Entries,
-  {
-    programs = {} as Entries,
-    ownTypes = false,
-    inlined = {} as Entries,
-    buildsIn = false,
-    plugins = [] as NonNullable<Options['esbuildPlugins']>,
-  } = {},
-) => {
+interface LibraryOptions {
+  /** Executables: ES modules only, without declarations. */
+  readonly programs?: Entries;
+  /**
+   * Emits separate declarations for ES modules and CommonJS. Only for packages that export types of a dependency that
+   * does so. Elsewhere a class is one type, and can be passed between the two module systems.
+   */
+  readonly ownTypes?: boolean;
+  readonly plugins?: NonNullable<Options['esbuildPlugins']>;
+  /** Writes further files to dist/, and returns what it has bundled. */
+  readonly buildMore?: (dist: string) => Promise<readonly Metafile[]>;
+}
+
+/** @param entries the package's entry points, by the name of the built file */
+export const library = (entries: Entries, { programs, ownTypes, plugins = [], buildMore }: LibraryOptions = {}) => {
+  // scripts/build/build.mjs describes the values.
+  const { NORI_BUILD = 'complete' } = process.env;
+  const folder = process.cwd();
+  const dist = resolve('dist');
+  const names = Object.keys(entries);
   const common: Options = {
     platform: 'node',
     target: 'node26',
+    tsconfig: TSCONFIG,
+  };
+  const metafiles: Metafile[] = [];
+  const code: Options = {
+    ...common,
+    entry: { ...entries, ...programs },
+    format: 'esm',
+    clean: true,
     // Published code keeps only the unguarded assertions.
     define: { 'globalThis.NORI_CHECKS': 'false' },
-    noExternal: Object.keys(PATHS),
-  };
-  const names = Object.keys(entries);
-  const shareDeclarations = async (): Promise<void> => {
-    if (ownTypes) return;
-    for (const name of names) await writeFile(join(DIST, `${name}.d.ts`), `export * from './${name}.cjs';\n`);
-  };
-  const [code, declarations]: [Options, Options] = [
-    {
-      ...common,
-      entry: { ...entries, ...programs },
-      format: 'esm',
-      sourcemap: true,
-      clean: true,
-      // Rollup only removes dead code here, and takes two thirds of a build without declarations.
-      treeshake: NORI_DECLARATIONS !== '0',
-      splitting: true,
-      noExternal: [...Object.keys({ ...PATHS, ...inlined }), ...(buildsIn ? BUILT_IN : [])],
-      // Otherwise tsup would resolve node:http before the plugin.
-      removeNodeProtocol: !buildsIn,
-      esbuildPlugins: [embedLz4, ...(buildsIn ? [lazyBuiltins] : []), ...plugins],
-      esbuildOptions: (options) => {
-        options.alias = inlined;
-        // Development dependencies that the sources import are bundled. Only their ES modules allow tree shaking.
-        options.mainFields = ['module', 'main'];
-        options.conditions = ['module'];
-      },
-      onSuccess: async () => {
-        if (buildsIn) writeNotices(DIST);
-        await writeCommonJs(DIST, names, { sourcemap: true });
-        if (NORI_DECLARATIONS !== '0') await shareDeclarations();
-      },
+    splitting: true,
+    noExternal: PRIVATE_MODULES,
+    removeNodeProtocol: false,
+    esbuildPlugins: [
+      embedLz4,
+      ...plugins,
+      { name: 'metafile', setup: ({ onEnd }) => onEnd(({ metafile }) => void (metafile && metafiles.push(metafile))) },
+    ],
+    plugins: [{ name: 'ASCII', renderChunk: (text) => ({ code: asAscii(text) }) }],
+    esbuildOptions: (options) => {
+      options.absWorkingDir = folder;
+      // Only the ES modules of the libraries allow tree shaking.
+      options.conditions = ['module'];
     },
-    {
-      ...common,
-      entry: { ...entries },
-      format: ownTypes ? ['esm', 'cjs'] : 'cjs',
-      // `npm run check` checks the types. Doing it here too would make this step take half as long again.
-      dts: { only: true, compilerOptions: { paths: PATHS, noCheck: true } },
+    onSuccess: async () => {
+      const notices = noticesOf([...metafiles, ...((await buildMore?.(dist)) ?? [])], folder);
+      if (notices !== '') writeFileSync(join(dist, 'THIRD-PARTY-NOTICES.txt'), notices);
+      if (NORI_BUILD !== 'runtime') await writeCommonJs(dist, names);
+      if (NORI_BUILD !== 'complete' || ownTypes) return;
+      for (const name of names) writeFileSync(join(dist, `${name}.d.ts`), `export * from './${name}.cjs';\n`);
     },
-  ];
-  return defineConfig(NORI_DECLARATIONS === '0' ? [code] : [code, declarations]);
+  };
+  const declarations: Options = {
+    ...common,
+    entry: { ...entries },
+    format: ownTypes ? ['esm', 'cjs'] : 'cjs',
+    // `npm run check` checks the types. Doing it here too would make this step take half as long again.
+    dts: { only: true, compilerOptions: { noCheck: true, paths: typePaths(folder) } },
+  };
+  return defineConfig(NORI_BUILD === 'complete' ? [code, declarations] : [code]);
 };

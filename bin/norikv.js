@@ -8,16 +8,11 @@ if (Number.parseInt(process.versions.node, 10) < 26) {
   process.exit(4);
 }
 
-const { existsSync, statSync } = require('node:fs');
+const { existsSync } = require('node:fs');
 const { join } = require('node:path');
 
-// In a checkout, `npm run build` refreshes the server's build and `npm start` the bundle. The latest one runs.
-const places = ['../packages/norikv-server/dist/launch.cjs', '../dist/launch.cjs'];
-const builtAtMs = (place) => statSync(join(__dirname, place)).mtimeMs;
-const [entry] = places
-  .filter((place) => existsSync(join(__dirname, place)))
-  .sort((a, b) => builtAtMs(b) - builtAtMs(a));
-if (entry === undefined) {
+const entry = '../dist/launch.cjs';
+if (!existsSync(join(__dirname, entry))) {
   process.stderr.write(
     'norikv is not built. In a clone, run `npm start` or `npm run build`.\n' +
       'If it was installed with `--ignore-scripts`, install the archive norikv-VERSION.tgz instead.\n',

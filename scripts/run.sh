@@ -12,8 +12,8 @@ shift
 export TURBO_TELEMETRY_DISABLED=1 DO_NOT_TRACK=1
 # Newer npm versions warn about unknown user settings, which do not concern this repository.
 export npm_config_loglevel=error npm_config_update_notifier=false
-# The bundle needs no development tools.
-if [ "$task" = bundle ]; then node scripts/build/install.mjs norikv; else node scripts/build/install.mjs; fi
+# A node needs no development tools.
+if [ "$task" = runtime ]; then node scripts/build/install.mjs norikv; else node scripts/build/install.mjs; fi
 export PATH="$PWD/node_modules/.bin:$PATH"
 
 build() { node scripts/build/build.mjs "$@"; }
@@ -21,7 +21,7 @@ build() { node scripts/build/build.mjs "$@"; }
 case "$task" in
   install) ;;
   build) build "$@" ;;
-  bundle) exec node scripts/build/bundle.mjs "$@" ;;
+  runtime) build --runtime-only --if-changed ;;
   check)
     # Only the checks of the archives need a build.
     case "$*" in *package*) build ;; esac

@@ -1,9 +1,9 @@
 #!/bin/sh
-# Installs and bundles if needed, then execs the node, so that it receives signals and sets the exit code. Takes the
+# Installs and builds if needed, then execs the node, so that it receives signals and sets the exit code. Takes the
 # arguments of `norikv start`. The data directory defaults to ./data.
 set -eu
 cd "$(dirname "$0")/.."
-sh scripts/run.sh bundle --runtime-only
+sh scripts/run.sh runtime
 
 data_dir_given=${NORIKV_DATA_DIR+yes}${NORIKV_CONFIG+yes}
 for argument in "$@"; do

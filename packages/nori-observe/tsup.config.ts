@@ -1,8 +1,8 @@
 import { library } from '../../tsup.base.js';
 
 // The parts of opentelemetry-js and protobuf-es that src/otlp/library/ imports are bundled into one lazy chunk, so that
-// the users of nori-lsm install neither. THIRD-PARTY-NOTICES.txt has their licenses. As pinned peer dependencies, the
-// libraries would conflict with an application's own versions. Only a release of nori-observe updates them.
+// the users of nori-lsm install neither. As pinned peer dependencies, the libraries would conflict with an application's
+// own versions. Only a release of nori-observe updates them.
 export default library({
   index: 'src/index.ts',
   opentelemetry: 'src/opentelemetry.ts',

@@ -1,20 +1,106 @@
-// Builds all packages. Unchanged packages come from turbo's cache. The dependencies must be installed, and
-// node_modules/.bin on the PATH, as after `npm run build` or run.sh has started this.
+// Builds each package with tsup, and assembles the package `norikv` from them. turbo runs the builds, and takes
+// unchanged packages from its cache. `npm start`, `npm run pack` and an installation from git install no development
+// tools, so without turbo this runs the same builds one after another. It needs no POSIX shell.
+//
+//   node scripts/build/build.mjs [PACKAGE…]    default: all, and `norikv`
+//   … --no-declarations    declarations take most of a build's time, and only packing needs them
+//   … --runtime-only       also leaves out the CommonJS copies, unless turbo may have them in its cache
+//   … --if-changed         does nothing if the last build had the same sources and left out no more
 import { spawnSync } from 'node:child_process';
-import { mkdirSync, openSync, readFileSync, utimesSync } from 'node:fs';
+import { createHash } from 'node:crypto';
+import { existsSync, mkdirSync, openSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { parseArgs } from 'node:util';
+import { PACKAGES, root, withDependencies } from '../release/packages.mjs';
+import { assemble, COMPONENTS, filesBelow } from './assemble.mjs';
 
 const LOG = '.reports/build.log';
-const env = { ...process.env, TURBO_TELEMETRY_DISABLED: '1', DO_NOT_TRACK: '1' };
-if (process.argv[2] === '--no-declarations') env.NORI_DECLARATIONS = '0';
+const TURBO = 'node_modules/turbo/bin/turbo';
+const TURBO_SUMMARIES = '.turbo/runs';
+/** The hash of the sources of the last build, and its level. */
+const MARKER = '.turbo/built';
+/** The values of NORI_BUILD, which tsup.base.ts reads. Each level adds files to the one before. */
+const LEVELS = ['runtime', 'code', 'complete'];
 
-console.error('norikv: building the packages');
-mkdirSync('.reports', { recursive: true });
-const log = openSync(LOG, 'w');
-const turbo = ['node_modules/turbo/bin/turbo', 'run', 'build', '--output-logs=errors-only', '--ui=stream'];
-if (spawnSync(process.execPath, turbo, { env, stdio: ['inherit', log, log] }).status === 0) {
-  // bin/norikv.js runs the latest build, which may have come from the cache.
-  utimesSync('packages/norikv-server/dist/launch.cjs', new Date(), new Date());
-} else {
-  console.error(`${readFileSync(LOG, 'utf8')}norikv: the build failed, see above.`);
-  process.exitCode = 1;
+/** @returns {string} a hash of the names and contents of all files that the packages are built from */
+function hashOfSources() {
+  const hash = createHash('sha256');
+  /** @type {(path: string) => void} */
+  const add = (path) => {
+    const stat = statSync(path, { throwIfNoEntry: false });
+    if (stat?.isFile()) hash.update(`${path}\0${stat.size}\0`).update(readFileSync(path));
+    else if (stat?.isDirectory()) for (const name of readdirSync(path).sort()) add(`${path}/${name}`);
+  };
+  const shared = ['scripts/build', 'pnpm-lock.yaml', 'tsconfig.json', 'tsconfig.base.json', 'tsup.base.ts'];
+  const parts = ['src', 'dashboard', 'package.json', 'tsup.config.ts', 'proto', 'vectors.json'];
+  for (const path of shared) add(path);
+  for (const folder of readdirSync('packages')) for (const part of parts) add(`packages/${folder}/${part}`);
+  return hash.digest('hex');
+}
+
+/** @type {(sources: string, level: string) => boolean} */
+function isBuilt(sources, level) {
+  const [builtSources, builtLevel] = existsSync(MARKER) ? readFileSync(MARKER, 'utf8').split(' ') : [];
+  const hasFiles = PACKAGES.values().every(({ folder }) => existsSync(`${folder}/dist`));
+  return hasFiles && builtSources === sources && LEVELS.indexOf(builtLevel) >= LEVELS.indexOf(level);
+}
+
+/** @type {(output: string) => never} */
+function fail(output) {
+  console.error(`${output}norikv: the build failed, see above.`);
+  process.exit(1);
+}
+
+/** @param {readonly string[]} names */
+function buildWithTurbo(names) {
+  mkdirSync('.reports', { recursive: true });
+  rmSync(TURBO_SUMMARIES, { recursive: true, force: true });
+  const log = openSync(LOG, 'w');
+  const args = ['run', 'build', '--output-logs=errors-only', '--ui=stream', '--summarize'];
+  const { status } = spawnSync(process.execPath, [TURBO, ...args, ...names.map((name) => `--filter=${name}`)], {
+    env: { ...process.env, TURBO_TELEMETRY_DISABLED: '1', DO_NOT_TRACK: '1' },
+    stdio: ['inherit', log, log],
+  });
+  if (status !== 0) fail(readFileSync(LOG, 'utf8'));
+  // When turbo restores a build from its cache, it leaves the files of other builds in place.
+  const { tasks } = JSON.parse(readFileSync(`${TURBO_SUMMARIES}/${readdirSync(TURBO_SUMMARIES)[0]}`, 'utf8'));
+  for (const { directory, expandedOutputs } of tasks) {
+    const dist = `${directory}/dist`;
+    const own = new Set(expandedOutputs.map((path) => path.split(/[\\/]dist[\\/]/)[1]));
+    for (const name of filesBelow(dist)) if (!own.has(name)) rmSync(`${dist}/${name}`);
+  }
+}
+
+/** @param {readonly string[]} names */
+async function buildInTurn(names) {
+  const { build } = await import('tsup');
+  for (const name of withDependencies(names.length > 0 ? names : COMPONENTS)) {
+    process.chdir(PACKAGES.get(name).folder);
+    // esbuild has already printed its errors, with their places in the source.
+    await build({ silent: true }).catch((error) => fail(error.errors ? '' : `${error.stack}\n`));
+    process.chdir(root);
+  }
+}
+
+const flag = { type: 'boolean' };
+const { values, positionals: names } = parseArgs({
+  options: { 'no-declarations': flag, 'runtime-only': flag, 'if-changed': flag },
+  allowPositionals: true,
+});
+process.chdir(root);
+const hasTurbo = existsSync(TURBO);
+const isComplete = !values['no-declarations'] && !values['runtime-only'];
+const level = isComplete ? 'complete' : values['runtime-only'] && !hasTurbo ? 'runtime' : 'code';
+const sources = hashOfSources();
+if (!values['if-changed'] || !isBuilt(sources, level)) {
+  console.error('norikv: building the packages');
+  // The marker is written last, so that an interrupted build is repeated.
+  rmSync(MARKER, { force: true });
+  process.env.NORI_BUILD = level;
+  if (hasTurbo) buildWithTurbo(names);
+  else await buildInTurn(names);
+  if (names.length === 0) {
+    assemble();
+    mkdirSync('.turbo', { recursive: true });
+    writeFileSync(MARKER, `${sources} ${level}`);
+  }
 }

@@ -1,5 +1,5 @@
 // The last step of every build: CommonJS copies of the modules, for tools that cannot load ES modules, such as jest.
-import { appendFileSync, readFileSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { build } from 'esbuild';
@@ -7,32 +7,25 @@ import { build } from 'esbuild';
 const GLOBALS = ['globals', 'url'].map((name) => fileURLToPath(new URL(`commonjs-${name}.mjs`, import.meta.url)));
 /** An `import()` that may name a URL or an ESM-only package, which `require` cannot load. */
 const FOREIGN_IMPORT = /\bimport\((?!\s*['"](\.\/|node:|https?['"]))/;
-/** The OTLP transport calls `import('http')`, so the copies contain a converted one, with its own dependencies. */
-const INLINED = /@opentelemetry[\\/](otlp-exporter-base|core|semantic-conventions)\b/;
-const INLINED_LICENSES = new URL('../../packages/nori-observe/THIRD-PARTY-NOTICES.txt', import.meta.url);
 
 /**
  * Converts built ES modules and the chunks they import to CommonJS files of the same names, ending in `.cjs`.
  * `import()`, which jest cannot run, becomes `require` in every file that uses it only for chunks and built-in modules.
- * @param {string} dist the folder that holds them
+ * @param {string} dist the absolute path of the folder that holds them
  * @param {readonly string[]} entries the public entry points, without extension
- * @param {{ sourcemap: boolean }} options
  */
-export async function writeCommonJs(dist, entries, { sourcemap }) {
+export async function writeCommonJs(dist, entries) {
   // Iterating a Set also visits the items added meanwhile.
   const files = new Set(entries.map((name) => `${name}.js`));
-  let hasInlined = false;
   for (const file of files) {
     await build({
-      entryPoints: [join(dist, file)],
+      absWorkingDir: dist,
+      entryPoints: [file],
       outfile: join(dist, file.replace(/js$/, 'cjs')),
       format: 'cjs',
       platform: 'node',
       target: 'node26',
-      sourcemap,
       bundle: true,
-      // Only the ES modules of the inlined packages allow tree shaking.
-      conditions: ['module'],
       supported: { 'dynamic-import': FOREIGN_IMPORT.test(readFileSync(join(dist, file), 'utf8')) },
       // Never called. Node requires the ES module, so file-tracing tools must see it as a dependency.
       footer: { js: entries.includes(file.slice(0, -3)) ? `void (() => require.resolve('./${file}'));` : '' },
@@ -42,12 +35,8 @@ export async function writeCommonJs(dist, entries, { sourcemap }) {
         {
           name: 'every module stays a file',
           setup: ({ onResolve }) =>
-            onResolve({ filter: /./ }, ({ path, kind, importer }) => {
+            onResolve({ filter: /./ }, ({ path, kind }) => {
               if (kind === 'entry-point') return undefined;
-              if (INLINED.test(path.startsWith('.') ? importer : path)) {
-                hasInlined = true;
-                return undefined;
-              }
               if (!path.startsWith('./')) return { path, external: true, sideEffects: false };
               files.add(path.slice(2));
               return { path: path.replace(/js$/, 'cjs'), external: true };
@@ -56,5 +45,4 @@ export async function writeCommonJs(dist, entries, { sourcemap }) {
       ],
     });
   }
-  if (hasInlined) appendFileSync(join(dist, 'THIRD-PARTY-NOTICES.txt'), `\n${readFileSync(INLINED_LICENSES)}`);
 }

@@ -1,57 +1,64 @@
-// Builds the server's programs whose start matters most, each as one CommonJS file with all its imports: the launcher of
-// `norikv`, its short commands, and the threads of the test cluster. Node.js then resolves no package, and does not
-// start its ES module loader.
-import { readFileSync } from 'node:fs';
-import { join, resolve } from 'node:path';
-import { pathToFileURL } from 'node:url';
+// Builds the programs of the server: the command `norikv`, and the threads that it and the test cluster start. Each is
+// one CommonJS file with all its imports, so that Node.js resolves no package and does not start its ES module loader.
+import { mkdirSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
 import { build } from 'esbuild';
-import { BUILT_IN, connectWithoutFetch } from './dependencies.mjs';
 import { embedLz4 } from './embed-lz4.mjs';
+import { asAscii, connectWithoutFetch, lazyBuiltins } from './plugins.mjs';
 
-const root = resolve(import.meta.dirname, '../..');
+const root = fileURLToPath(new URL('../..', import.meta.url));
 const server = join(root, 'packages/norikv-server');
 
-/** The sources, by the name of the built file. The package `norikv` has its entry points in the same folder. */
-export const PROGRAMS = {
-  launcher: { launch: 'cli/launch.ts' },
-  commands: { 'cli-keys': 'cli/keys-main.ts', 'cli-tools': 'cli/tools-main.ts' },
-  threads: { 'test-node': 'testing/node-thread.ts', 'test-certificates': 'testing/certificates-thread.ts' },
+/** By the name of the built file. A client serves no RPC, so its Connect can do without `fetch`. */
+const PROGRAMS = {
+  launch: { source: 'src/cli/launch.ts' },
+  cli: { source: 'src/cli/main.ts' },
+  'cli-keys': { source: 'src/cli/keys-main.ts', isClient: true },
+  'cli-tools': { source: 'src/cli/tools-main.ts', isClient: true },
+  'cli-transfer': { source: 'src/cli/transfer-main.ts', isClient: true },
+  'bench-generator': { source: 'src/cli/bench/generator-main.ts', isClient: true },
+  'test-node': { source: 'src/testing/node-launch.ts' },
+  'test-node-thread': { source: 'src/testing/node-thread.ts' },
+  'test-certificates': { source: 'src/testing/certificates-thread.ts' },
+  // nori-lsm looks for it beside the program.
+  'lsm-worker': { source: '../nori-lsm/src/lsm-worker.ts' },
 };
 
-/** @param {string} outdir the folder with cli.js */
-export async function buildPrograms(outdir, { hasChecks = false } = {}) {
-  const { dependencies } = JSON.parse(readFileSync(join(server, 'package.json'), 'utf8'));
-  /** @type {(sources: Record<string, string>, options?: import('esbuild').BuildOptions) => Promise<unknown>} */
-  const buildEach = (sources, options) =>
-    build({
-      entryPoints: Object.entries(sources).map(([out, source]) => ({ out, in: join(server, 'src', source) })),
-      outdir,
-      outExtension: { '.js': '.cjs' },
+/**
+ * @param {string} outdir
+ * @param {{ hasChecks?: boolean, only?: readonly string[] }} options `hasChecks` keeps all assertions
+ * @returns {Promise<import('esbuild').Metafile[]>} with paths relative to the server's package
+ */
+export function buildPrograms(outdir, { hasChecks = false, only = Object.keys(PROGRAMS) } = {}) {
+  mkdirSync(outdir, { recursive: true });
+  /** @type {(name: string) => Promise<import('esbuild').Metafile>} */
+  const buildProgram = async (name) => {
+    const { source, isClient } = PROGRAMS[name];
+    const { outputFiles, metafile } = await build({
+      absWorkingDir: server,
+      entryPoints: [source],
       format: 'cjs',
       platform: 'node',
       target: 'node26',
       bundle: true,
-      external: Object.keys(dependencies).filter(
-        (name) => !/^(nori|commander$)/.test(name) && !BUILT_IN.includes(name),
-      ),
-      // Without a compile cache, as in a test, each start parses every byte.
-      minify: true,
-      lineLimit: 200,
-      // Only the ES modules of the dependencies allow tree shaking.
+      write: false,
+      metafile: true,
+      // Each start reads every byte. The names stay, for stack traces.
+      minifyWhitespace: true,
+      lineLimit: 120,
+      // Only the ES modules of the libraries allow tree shaking.
       mainFields: ['module', 'main'],
       conditions: ['module'],
-      inject: [join(import.meta.dirname, 'commonjs-url.mjs')],
+      // An `import('node:http')` would load the implementation of fetch.
+      supported: { 'dynamic-import': false },
+      inject: [join(root, 'scripts/build/commonjs-url.mjs')],
       define: { 'globalThis.NORI_CHECKS': String(hasChecks), 'import.meta.url': 'moduleUrl' },
       tsconfig: join(root, 'tsconfig.json'),
-      ...options,
+      plugins: [embedLz4, lazyBuiltins, ...(isClient ? [connectWithoutFetch] : [])],
     });
-  await buildEach(PROGRAMS.launcher);
-  await buildEach(
-    PROGRAMS.commands,
-    // An `import('node:http')` would load the implementation of fetch.
-    { plugins: [connectWithoutFetch], supported: { 'dynamic-import': false } },
-  );
-  await buildEach(PROGRAMS.threads, { plugins: [embedLz4] });
+    writeFileSync(join(outdir, `${name}.cjs`), asAscii(outputFiles[0].text));
+    return metafile;
+  };
+  return Promise.all(only.map(buildProgram));
 }
-
-if (import.meta.url === pathToFileURL(process.argv[1]).href) await buildPrograms('dist');

@@ -36,9 +36,9 @@ function run(command, args, cwd = root) {
   });
 }
 
-/** Guarded assertions (nori-observe/src/invariants.ts) are for tests, and may be published only in source maps. */
+/** Guarded assertions (nori-observe/src/invariants.ts) are for tests, and must not be published. */
 async function findInvariants(tarball) {
-  const { code, output } = await run('tar', ['-xzOf', tarball, '--exclude=*.map']);
+  const { code, output } = await run('tar', ['-xzOf', tarball]);
   const found = /^.*(NORI_CHECKS|nori-observe\/invariants).*$/m.exec(output);
   return found === null ? { code, output } : { code: 1, output: `Code that checks invariants is left: ${found[0]}\n` };
 }
@@ -46,8 +46,6 @@ async function findInvariants(tarball) {
 /** Packs a package as it would be published, and checks the archive. */
 async function checkPackage(name) {
   const target = mkdtempSync(join(scratch, 'pack-'));
-  const bundled = name === 'norikv' && (await run(process.execPath, ['scripts/build/bundle.mjs']));
-  if (bundled && bundled.code !== 0) return bundled;
   stage(name, target, { target: 'registry' });
   const packed = await run('npm', ['pack'], target);
   if (packed.code !== 0) return packed;
@@ -57,7 +55,7 @@ async function checkPackage(name) {
   );
   const results = await Promise.all([
     run('publint', ['run', tarball, '--strict']),
-    run('attw', [tarball, '--profile', 'strict', '--no-emoji', '--no-color']),
+    run('attw', [tarball, '--profile', 'node16', '--no-emoji', '--no-color']),
     findInvariants(tarball),
   ]);
   const failed = results.filter(({ code }) => code !== 0);

@@ -5,8 +5,7 @@
 //   … --pack-destination DIR                 default: the root of the clone
 //   … --dry-run                              builds, but writes no archive
 import { spawnSync } from 'node:child_process';
-import { rmSync } from 'node:fs';
-import { basename, join } from 'node:path';
+import { basename } from 'node:path';
 import { parseArgs } from 'node:util';
 import { writeArchives } from './archives.mjs';
 import { PACKAGES, root, withDependencies } from './packages.mjs';
@@ -37,29 +36,8 @@ function packageNamed(word) {
 
 /** @param {readonly string[]} names */
 function build(names) {
-  const components = names.filter((name) => name !== 'norikv');
-  run('install.mjs', components.length === 0 ? 'norikv' : '');
-  if (names.includes('norikv')) run('bundle.mjs');
-  for (const name of components) buildComponent(name);
-}
-
-/**
- * Runs a package's build script with Node.js alone. turbo and pnpm start it through shell scripts.
- * @param {string} name
- */
-function buildComponent(name) {
-  console.error(`norikv: building ${name}`);
-  const { folder, manifest } = PACKAGES.get(name);
-  const cwd = join(root, folder);
-  rmSync(join(cwd, 'dist'), { recursive: true, force: true });
-  for (const step of manifest.scripts.build.split(' && ')) {
-    const script = step === 'tsup' ? join(root, 'node_modules/tsup/dist/cli-default.js') : step.replace(/^node /, '');
-    const env = { ...process.env, NORI_DECLARATIONS: '1' };
-    const { status, stdout, stderr } = spawnSync(process.execPath, [script], { cwd, env });
-    if (status === 0) continue;
-    console.error(`${stdout}${stderr}norikv: the build of ${name} failed, see above.`);
-    process.exit(1);
-  }
+  run('install.mjs', 'norikv');
+  run('build.mjs', '--if-changed', ...(names.includes('norikv') ? [] : names));
 }
 
 /** @type {(path: string) => string} */

@@ -4,7 +4,7 @@
 //
 // Changesets never publishes the root of a workspace, which is `norikv`. So it runs in a temporary workspace that has
 // all packages as members. The registry has no default, because changesets ignores the one in .npmrc.
-import { execFileSync, spawnSync } from 'node:child_process';
+import { spawnSync } from 'node:child_process';
 import { cpSync, existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -25,9 +25,8 @@ const { version } = PACKAGES.get('norikv').manifest;
 for (const [name, { folder, manifest }] of PACKAGES) {
   if (manifest.version !== version)
     refuse(`${name} and norikv differ in version. Run node scripts/release/version.mjs.`);
-  if (name !== 'norikv' && !existsSync(join(root, folder, manifest.types))) refuse('Run npm run build first.');
+  if (!existsSync(join(root, folder, manifest.types))) refuse('Run npm run build first.');
 }
-execFileSync(process.execPath, [join(root, 'scripts/build/bundle.mjs')], { stdio: 'inherit' });
 
 const { GITHUB_SERVER_URL: host, GITHUB_REPOSITORY: path, GITHUB_SHA: commit } = process.env;
 const repository = host && path && commit ? { url: `${host}/${path}`, commit } : undefined;

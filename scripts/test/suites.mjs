@@ -25,9 +25,6 @@ const background = (each) => ({ ...each, isBackground: true });
 
 const BUILD = step('build', 'build', 'sh scripts/build.sh --no-declarations');
 const FULL_BUILD = step('build', 'build', 'sh scripts/build.sh');
-/** The README's examples import the package `norikv`. */
-const BUNDLE = step('bundle', 'build', 'node scripts/build/bundle.mjs --runtime-only');
-const FULL_BUNDLE = step('bundle', 'build', 'node scripts/build/bundle.mjs');
 
 const CHECKS = step('checks', 'checks', 'node scripts/check/check.mjs --no-languages');
 /** These linters share build folders with the SDKs' tests, so the two must not overlap. */
@@ -63,14 +60,13 @@ const onCarrier = (upgrade, files) =>
 export const SUITES = {
   quick: { steps: [BUILD, CHECKS, UNIT] },
   unit: { steps: [BUILD, UNIT] },
-  integration: { steps: [BUILD, BUNDLE, INTEGRATION, SIMULATIONS] },
+  integration: { steps: [BUILD, INTEGRATION, SIMULATIONS] },
   e2e: { steps: [BUILD, ...clusters('e2e')] },
   sdks: { steps: [BUILD, LANGUAGES, SDKS] },
   ci: {
     steps: [
       BUILD,
       CHECKS,
-      BUNDLE,
       UNIT,
       background(LANGUAGES),
       background(SIMULATIONS),
@@ -85,7 +81,6 @@ export const SUITES = {
     subsystemTiers: ['e2e', 'sdks', 'release'],
     steps: [
       FULL_BUILD,
-      FULL_BUNDLE,
       ARCHIVES,
       tests('per-core', 'release'),
       background(tests('background', 'release')),

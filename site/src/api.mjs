@@ -1,7 +1,7 @@
 // Generates the API reference from the doc comments, for every entry point of the package `norikv`.
 import { join, posix, relative } from 'node:path';
 import { Application, Converter, DeclarationReflection, OptionDefaults, PageEvent, ReflectionKind } from 'typedoc';
-import { entriesOfBundle } from '../../scripts/build/bundle.mjs';
+import { entriesOfNorikv } from '../../scripts/build/assemble.mjs';
 import { compact } from './compact.mjs';
 import { ROOT, SITE, STAGE } from './paths.mjs';
 import { SiteError } from './site-error.mjs';
@@ -26,9 +26,9 @@ const hideUnusedParameters = ({ project }) => {
  *   `FILE#NAME` to the page of that export
  */
 export async function writeApiReference() {
-  const entries = entriesOfBundle()
+  const entries = entriesOfNorikv()
     // A worker script exports nothing.
-    .filter(({ file }) => file !== 'lsm-worker')
+    .filter(({ subpath }) => !subpath.endsWith('/lsm-worker'))
     .map(({ subpath, source }) => ({ name: posix.join('norikv', subpath), source }))
     .sort((a, b) => a.name.localeCompare(b.name));
   const app = await Application.bootstrapWithPlugins({

@@ -1,35 +1,25 @@
 // The root package `norikv` bundles all published packages, so it must list their exports and dependencies.
-import { existsSync, mkdtempSync, readFileSync, realpathSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdtempSync, readFileSync, realpathSync, rmSync, writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { compileFunction } from 'node:vm';
 import { expect, onTestFinished, test } from 'vitest';
 // @ts-expect-error a script without declarations
-import { entriesOfBundle } from '../../scripts/build/bundle.mjs';
+import { entriesOfNorikv } from '../../scripts/build/assemble.mjs';
 // @ts-expect-error a script without declarations
 import { writeCommonJs } from '../../scripts/build/commonjs.mjs';
-// @ts-expect-error a script without declarations
-import { BUILT_IN } from '../../scripts/build/dependencies.mjs';
-// @ts-expect-error a script without declarations
-import { PROGRAMS } from '../../scripts/build/programs.mjs';
 // @ts-expect-error a script without declarations
 import { outdatedFiles } from '../../scripts/release/version.mjs';
 import { filesBelow, type Manifest, readText, root, workspacePackages } from '../support/workspace.js';
 
 interface RootManifest extends Manifest {
   readonly version: string;
-  readonly typesVersions: { readonly '*': Record<string, readonly string[]> };
 }
 
 const manifest = JSON.parse(readText('package.json')) as RootManifest;
 const published = workspacePackages().filter((each) => each.manifest.private !== true);
-const entries = entriesOfBundle() as { readonly subpath: string; readonly file: string }[];
-
-test('no entry point overwrites another, or a program', () => {
-  const files = [...entries.map(({ file }) => file), ...Object.values(PROGRAMS).flatMap(Object.keys)];
-  expect(files.filter((file, at) => files.indexOf(file) !== at)).toEqual([]);
-});
+const entries = entriesOfNorikv() as { readonly subpath: string; readonly file: string }[];
 
 test('it exports what each package exports, with types, for ES modules and CommonJS', () => {
   const exported = Object.fromEntries(
@@ -49,11 +39,6 @@ test('it exports what each package exports, with types, for ES modules and Commo
   );
   const data = { './protocol/vectors.json': './dist/vectors.json', './package.json': './package.json' };
   expect(manifest.exports).toEqual({ ...exported, ...data });
-  const subpaths = entries.filter(({ subpath }) => subpath !== '.');
-  expect(manifest.typesVersions['*']).toEqual({
-    ...Object.fromEntries(subpaths.map(({ subpath, file }) => [subpath.slice(2), [`./dist/${file}.d.cts`]])),
-    'protocol/vectors.json': ['./dist/vectors.json'],
-  });
 });
 
 test('it depends on what the packages need of others, in the same versions', () => {
@@ -89,9 +74,13 @@ test.each(['.', ...published.map(({ folder }) => `packages/${folder}`)])(
   },
 );
 
-test('the notices name each package that is built in', () => {
-  const words = readText('scripts/build/THIRD-PARTY-NOTICES.txt').split(/\s/);
-  expect(words).toEqual(expect.arrayContaining([...BUILT_IN, 'commander']));
+test('it has the libraries that the packages bundle in the same versions, for builds that install only its own', () => {
+  const own = manifest.devDependencies ?? {};
+  for (const { folder, manifest: each } of published) {
+    for (const [name, version] of Object.entries(each.devDependencies ?? {})) {
+      if (name in own) expect(version, `${name} of ${folder}`).toBe(own[name]);
+    }
+  }
 });
 
 test('all packages have one version, and say in their changelogs what it brings', () => {
@@ -111,23 +100,21 @@ test('the SDKs, the deployment files, the examples and the manual name that vers
 test('CommonJS copies load lazy chunks without import(), as jest needs, and keep it for other modules', async () => {
   const dist = mkdtempSync(join(tmpdir(), 'nori-commonjs-'));
   onTestFinished(() => rmSync(dist, { recursive: true }));
-  symlinkSync(join(root, 'node_modules'), join(dist, 'node_modules'), 'junction');
   const sources = {
     lazy: "export const load = () => import('http').then(() => import('./chunk.js'));",
     chunk: 'export const answer = 42;',
-    otlp: "export { createOtlpHttpExportDelegate } from '@opentelemetry/otlp-exporter-base/node-http';",
     named: "export const load = () => import('esm-only');",
     computed: 'export const load = (url) => import(url);',
   };
   for (const [name, source] of Object.entries(sources)) writeFileSync(join(dist, `${name}.js`), source);
-  await writeCommonJs(dist, ['lazy', 'otlp', 'named', 'computed'], { sourcemap: false });
+  await writeCommonJs(dist, ['lazy', 'named', 'computed']);
   const built = (name: string): string => readFileSync(join(dist, `${name}.cjs`), 'utf8');
 
   // As under jest, a function that node:vm has compiled cannot call import().
   const module = { exports: {} as { load(): Promise<unknown> } };
   compileFunction(built('lazy'), ['module', 'require'])(module, createRequire(join(dist, 'lazy.cjs')));
   expect(await module.exports.load()).toMatchObject({ answer: 42 });
-  expect(built('otlp')).toContain('require("http")');
+  expect(built('lazy')).toContain('require("http")');
   expect(built('named')).toContain('import("esm-only")');
   expect(built('computed')).toContain('import(url)');
 });

@@ -2,7 +2,7 @@
 // from the one before. Needs the npm registry.
 import { execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, statSync, utimesSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdtempSync, readFileSync, rmSync, statSync, utimesSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
@@ -58,7 +58,7 @@ afterAll(() => scratch && rmSync(scratch, { recursive: true, force: true }));
 
 describe.skipIf(isSkipped)('npm start', () => {
   test('serves the README after interrupted runs, without installing the development tools', async () => {
-    for (const path of ['node_modules', 'node_modules/.pnpm', 'node_modules/zod', 'dist']) {
+    for (const path of ['node_modules', 'node_modules/.pnpm', 'node_modules/zod', 'packages/nori-lsm/dist']) {
       const started = npmStart();
       await started.until(() => existsSync(join(clone, path)));
       await started.kill();
@@ -73,17 +73,14 @@ describe.skipIf(isSkipped)('npm start', () => {
     expect(existsSync(join(clone, 'node_modules/vitest'))).toBe(false);
   });
 
-  test('neither installs nor bundles when nothing has changed', async () => {
-    const builtAtMs = () => statSync(join(clone, 'dist/cli.js')).mtimeMs;
+  test('neither installs nor builds when nothing has changed', async () => {
+    const builtAtMs = () => statSync(join(clone, 'packages/norikv-server/dist/cli.cjs')).mtimeMs;
     const before = builtAtMs();
     expect((await npmStart().ready()).output).not.toContain('installing');
     expect(builtAtMs()).toBe(before);
   });
 
-  test('picks up changed source whatever its date, and prefers it to an earlier workspace build', async () => {
-    mkdirSync(join(clone, 'packages/norikv-server/dist'));
-    writeFileSync(join(clone, 'packages/norikv-server/dist/launch.cjs'), "console.log('workspace build');");
-    expect(await node('bin/norikv.js')).toBe('workspace build\n');
+  test('picks up changed source whatever its date', async () => {
     const main = join(clone, 'packages/norikv-server/src/cli/main.ts');
     writeFileSync(main, `console.log('changed source');\n${readFileSync(main, 'utf8')}`);
     utimesSync(main, 1, 1);
@@ -91,7 +88,7 @@ describe.skipIf(isSkipped)('npm start', () => {
     expect(await node('bin/norikv.js', '--version')).toContain('changed source');
   });
 
-  test('names a deleted source file instead of running the previous bundle', async () => {
+  test('names a deleted source file instead of running the previous build', async () => {
     rmSync(join(clone, 'packages/norikv-server/src/cli/put.ts'));
     await expect(npmStart().ready()).rejects.toThrow('Could not resolve "./put.js"');
   });
@@ -123,7 +120,6 @@ describe.skipIf(isSkipped)(PAGE, { timeout: 60_000 }, () => {
 
   beforeAll(async () => {
     // Undo what the tests above have changed.
-    rmSync(join(clone, 'packages/norikv-server/dist'), { recursive: true, force: true });
     copyWorkingTree(clone);
     readmeOutput = await followReadme();
     await run(install, clone);

@@ -29,12 +29,13 @@ const scriptsOf = async (...args: string[]): Promise<string[]> => {
   const urls = result.map(({ url }: { url: string }) => url);
   expect(urls).toContain('node:http2');
   expect(urls.filter((url: string) => url.includes('undici'))).toEqual([]);
-  return urls.filter((url: string) => url.startsWith('file:'));
+  return urls.filter((url: string) => url.includes('/packages/') || url.includes('/node_modules/'));
 };
 
 test.each([
   ['-o json put k v', 'cli-keys.cjs'],
   ['usage', 'cli-tools.cjs'],
+  ['export', 'cli-transfer.cjs'],
 ])('norikv %s loads three files, and not fetch', async (line, program) => {
   const files = await scriptsOf(join(root, 'packages/norikv-server/bin/norikv.js'), ...line.split(' '));
   expect(files.map((url) => basename(url))).toEqual(['norikv.js', 'launch.cjs', program]);

@@ -2,23 +2,26 @@
 // defaults.
 import { execFile } from 'node:child_process';
 import { cpSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { isBuiltin } from 'node:module';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { NodeProcess } from '../../packages/norikv-server/test/node-process.js';
-import { root, workspacePackages } from '../support/workspace.js';
+import { readText, root, workspacePackages } from '../support/workspace.js';
 
 const run = promisify(execFile);
 /** Compilers and test runners start slowly on a busy machine. */
 const TIMEOUT_MS = 180_000;
 const packages = workspacePackages().filter(({ manifest }) => manifest.private !== true);
 /** The public entry points, except data files and worker scripts. */
-const entries = packages.flatMap(({ manifest }) =>
+const entries = [{ manifest: JSON.parse(readText('package.json')) }, ...packages].flatMap(({ manifest }) =>
   Object.keys(manifest.exports ?? {})
-    .filter((subpath) => !subpath.endsWith('.json') && subpath !== './lsm-worker')
+    .filter((subpath) => !subpath.endsWith('.json') && !subpath.endsWith('/lsm-worker'))
     .map((subpath) => `${manifest.name}${subpath.slice(1)}`),
 );
+
+const IMPORT = /^(?:import|(?:import |export |\}).* from) ['"]([^.][^'"]*)['"];$/gm;
 
 let scratch: string;
 beforeAll(() => {
@@ -32,6 +35,7 @@ const project = (name: string, others: Readonly<Record<string, string>> = {}): s
   mkdirSync(join(dir, 'node_modules'), { recursive: true });
   writeFileSync(join(dir, 'package.json'), '{}\n');
   const installed = {
+    norikv: '.',
     ...Object.fromEntries(packages.map(({ folder }) => [folder, join('packages', folder)])),
     ...Object.fromEntries(Object.entries(others).map(([each, from]) => [each, join('node_modules', from)])),
   };
@@ -94,7 +98,7 @@ test(
     const kinds = {
       node16: { module: 'node16' },
       nodenext: { module: 'nodenext' },
-      commonjs: { module: 'commonjs', moduleResolution: 'node10', ignoreDeprecations: '6.0' },
+      commonjs: { module: 'commonjs', moduleResolution: 'bundler' },
     };
     for (const [name, options] of Object.entries(kinds)) {
       const compilerOptions = {
@@ -122,23 +126,25 @@ test(
   TIMEOUT_MS,
 );
 
-test('the declarations import no module that is only built into the packages', () => {
-  const imported = packages.flatMap(({ folder }) => {
+test.each([{ folder: '..', manifest: JSON.parse(readText('package.json')) }, ...packages])(
+  '$manifest.name depends on exactly the packages that its code and declarations import',
+  ({ folder, manifest }) => {
     const dist = join(root, 'packages', folder, 'dist');
-    return readdirSync(dist)
-      .filter((file) => /\.d\.c?ts$/.test(file))
-      .flatMap((file) => [...readFileSync(join(dist, file), 'utf8').matchAll(/^(?:import|export) .*'(nori[^']*)';$/gm)])
-      .map((match) => match[1]);
-  });
-  expect(imported).toContain('nori-io');
-  expect(imported.filter((specifier) => !entries.includes(specifier))).toEqual([]);
-});
+    const imported = readdirSync(dist, { recursive: true, encoding: 'utf8' })
+      .filter((file) => /\.(js|d\.c?ts)$/.test(file))
+      .flatMap((file) => [...readFileSync(join(dist, file), 'utf8').matchAll(IMPORT)].map((match) => match[1]!))
+      .filter((specifier) => !isBuiltin(specifier));
+    const names = new Set(imported.map((specifier) => /^(@[^/]+\/)?[^/]+/.exec(specifier)![0]));
+    expect([...names].sort()).toEqual(Object.keys(manifest.dependencies ?? {}).sort());
+    expect(imported.filter((specifier) => specifier.startsWith('nori') && !entries.includes(specifier))).toEqual([]);
+  },
+);
 
-test(
-  'TypeScript projects for browsers have the types of the web client, in modules of both kinds, without those of Node',
-  async () => {
-    const dir = project('browser');
-    const program = `import { NoriClient, NoriError, type NoriClientOptions, type Version } from 'norikv-client/web';
+test.each(['norikv-client', 'norikv'])(
+  'TypeScript projects for browsers have the types of %s/web, in modules of both kinds, without those of Node',
+  async (name) => {
+    const dir = project(`browser-${name}`);
+    const program = `import { NoriClient, NoriError, type NoriClientOptions, type Version } from '${name}/web';
       const options: NoriClientOptions = { endpoints: '/kv', fetch: (url, init) => fetch(url, { ...init, mode: 'cors' }) };
       export const put = async (signal: AbortSignal): Promise<Version | undefined> => {
         const db = await NoriClient.connect(options);
@@ -149,7 +155,7 @@ test(
       };
       // @ts-expect-error only in the client for Node
       export const batch = async () => (await NoriClient.connect(options)).batch([]);\n`;
-    for (const name of ['main.mts', 'main.cts']) writeFileSync(join(dir, name), program);
+    for (const file of ['main.mts', 'main.cts']) writeFileSync(join(dir, file), program);
     const lib = ['es2022', 'dom', 'dom.iterable', 'dom.asynciterable'];
     const compilerOptions = {
       module: 'nodenext',
@@ -175,14 +181,14 @@ describe('jest with its defaults', () => {
   }, TIMEOUT_MS);
   afterAll(async () => void (await node.stop()));
 
-  test.each(['jest', 'jest-29'])(
-    '%s runs tests that use the packages',
-    async (jest) => {
-      const dir = project(jest, { 'jest-environment-jsdom': jest.replace('jest', 'jest-environment-jsdom') });
+  test(
+    'runs tests that use the packages',
+    async () => {
+      const dir = project('jest', { 'jest-environment-jsdom': 'jest-environment-jsdom' });
       for (const name of ['store', 'level', 'page'])
         cpSync(join(root, `test/surroundings/${name}.test.js`), join(dir, `${name}.test.js`));
       writeFileSync(join(dir, 'node.json'), JSON.stringify(node.rpc));
-      const command = [join(root, 'node_modules', jest, 'bin/jest.js')];
+      const command = [join(root, 'node_modules/jest/bin/jest.js')];
       const { stderr } = await run(process.execPath, command, { cwd: dir }).catch((error) => error);
       expect(stderr).toContain('Tests:       5 passed, 5 total');
     },

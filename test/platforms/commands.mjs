@@ -17,7 +17,7 @@ const words = (args) => (typeof args === 'string' ? args.split(' ') : args);
 export const norikv = (args, options) => new Program([installed('bin/norikv.js'), ...words(args)], options);
 
 /** @type {(args: string) => Program} */
-export const noriLsm = (args) => new Program([installed('dist/nori-lsm.js'), ...words(args)]);
+export const noriLsm = (args) => new Program([installed('dist/nori-lsm/cli.js'), ...words(args)]);
 
 /**
  * The body of a response. Wine 8 cannot connect with `fetch`.

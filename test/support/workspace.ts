@@ -12,6 +12,7 @@ export interface Manifest {
   readonly license?: string;
   readonly exports?: Record<string, unknown>;
   readonly dependencies?: Record<string, string>;
+  readonly devDependencies?: Record<string, string>;
 }
 
 export interface WorkspacePackage {

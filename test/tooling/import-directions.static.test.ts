@@ -11,8 +11,9 @@ test.each(workspacePackages())('the imports of $folder point the right way', ({ 
     wrong.push(...violations(path, imports));
     for (const specifier of imports) {
       const name = /^(nori(?:kv)?-[a-z-]+)(\/|$)/.exec(specifier)?.[1];
-      // The build inlines these. A private package cannot be a dependency.
-      const isInlined = name === 'nori-testkit' || specifier === 'nori-observe/option-names';
+      // The build bundles these.
+      const isInlined =
+        name === 'nori-testkit' || name === 'norikv-protocol' || specifier === 'nori-observe/option-names';
       if (name !== undefined && !isInlined && manifest.dependencies?.[name] === undefined) {
         wrong.push(`${path} imports ${specifier}: not among the dependencies of ${folder}`);
       }

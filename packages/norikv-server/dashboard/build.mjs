@@ -1,24 +1,17 @@
 // Bundles the dashboard into one self-contained file, dist/dashboard.html.
-import { mkdir, readFile, writeFile } from 'node:fs/promises';
+import { mkdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { pathToFileURL } from 'node:url';
+import { fileURLToPath } from 'node:url';
 import { build } from 'esbuild';
+import { noticesOf } from '../../../scripts/build/notices.mjs';
 
-/**
- * The licenses of the bundled packages, which must accompany their code.
- * @param {string[]} inputs the paths of the bundled files
- */
-async function licensesOf(inputs) {
-  const folders = inputs.flatMap((path) => /^.*node_modules\/(?:@[^/]+\/)?[^/]+/.exec(path) ?? []);
-  const licenseOf = async (folder) =>
-    `${folder.split('node_modules/').at(-1)}\n\n${await readFile(join(folder, 'LICENSE'), 'utf8')}`;
-  return (await Promise.all([...new Set(folders)].map(licenseOf))).join('\n');
-}
+const folder = fileURLToPath(new URL('.', import.meta.url));
 
 /** @param {string} dist the output directory */
 export async function buildDashboard(dist) {
   const { outputFiles, metafile } = await build({
-    entryPoints: [join(import.meta.dirname, 'main.tsx')],
+    entryPoints: ['main.tsx'],
+    absWorkingDir: folder,
     outdir: dist,
     bundle: true,
     minify: true,
@@ -37,10 +30,8 @@ export async function buildDashboard(dist) {
 <body><script>${script}</script></body></html>
 <!-- This page contains the following packages.
 
-${await licensesOf(Object.keys(metafile.inputs))}-->
+${noticesOf([metafile], folder)}-->
 `;
   await mkdir(dist, { recursive: true });
   await writeFile(join(dist, 'dashboard.html'), page);
 }
-
-if (import.meta.url === pathToFileURL(process.argv[1]).href) await buildDashboard(join(import.meta.dirname, '../dist'));

@@ -109,7 +109,7 @@ const faultArguments = ({ bug }: InitialFaults): string[] => [
 
 const faultVariables = ({ clock, bug }: InitialFaults): Variables => ({
   ...(clock === undefined ? {} : { NORI_TEST_CLOCK: JSON.stringify(clock) }),
-  ...(bug === undefined ? {} : { NORI_TEST_BUG: bug }),
+  ...(bug === undefined ? {} : { NORI_TEST_BUG: bug, NODE_DISABLE_COMPILE_CACHE: '1' }),
 });
 
 const signalWorker = (pid: number, signal: NodeJS.Signals): void => {

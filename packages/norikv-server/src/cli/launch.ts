@@ -4,13 +4,13 @@
 //
 // This module is built as CommonJS (scripts/build/programs.mjs), so it must have no top-level await.
 
-import { createRequire } from 'node:module';
+import { fileURLToPath } from 'node:url';
+import { runCached } from '../adapters/process/compile-cache.js';
 import { hasMemoryOptions, memoryEnvironment, memoryOptions } from '../adapters/process/memory-options.js';
 import { nodePoolVariables, startThreadPool } from '../adapters/process/thread-pool.js';
 import { machineMemory } from '../config/machine-memory.js';
-import { enableCompileCache } from './compile-cache.js';
 import { isHangupIgnored } from './hangup.js';
-import { smallProgramOf } from './peek-command.js';
+import { commandOf, programOf } from './peek-command.js';
 import { asksForWorkers, mayNeedDescriptor } from './peek-settings.js';
 
 /**
@@ -43,8 +43,6 @@ if (process.argv[2] === 'start' || process.argv[2] === 'cluster') {
   reexecWithMemoryOptions();
 }
 if (process.argv[2] === 'start') startThreadPool(asksForWorkers(process.argv, process.env));
-enableCompileCache();
-const smallProgram = smallProgramOf(process.argv.slice(2));
-// Computed names keep bundlers from inlining the programs, so that one is loaded only after the re-execution.
-if (smallProgram === undefined) void import(new URL('cli.js', import.meta.url).href);
-else createRequire(import.meta.url)(smallProgram);
+const words = process.argv.slice(2);
+const use = commandOf(words) ?? 'help';
+runCached(fileURLToPath(new URL(programOf(words), import.meta.url)), { use, isNode: use === 'start' });

@@ -2,4 +2,4 @@
 import { buildProgram } from './program.js';
 import { runProgram } from './run-program.js';
 
-await runProgram(buildProgram());
+void runProgram(buildProgram());

@@ -1,15 +1,22 @@
 // Which program the launcher must load, decided without loading the argument parser.
 
-/** The commands of key-commands.ts and tool-commands.ts. */
+/** The commands of key-commands.ts, tool-commands.ts and transfer-commands.ts. */
 const SMALL_PROGRAMS = {
   './cli-keys.cjs': ['put', 'get', 'delete', 'scan', 'increment', 'touch'],
   './cli-tools.cjs': ['txn', 'watch', 'lock', 'status', 'usage', 'check'],
+  './cli-transfer.cjs': ['export', 'import', 'backup'],
 };
 const GLOBAL_OPTION = /^(?:-o|--(?:endpoints|output|timeout-ms|certs-dir|token-file)(=.*)?)$/;
 
-/** The built file that has the command, if the arguments certainly name one. The full program handles all others. */
-export const smallProgramOf = ([word = '', ...rest]: readonly string[]): string | undefined => {
+/** The word in the place of the command, unless the arguments may ask for help. */
+export const commandOf = ([word = '', ...rest]: readonly string[]): string | undefined => {
   const option = GLOBAL_OPTION.exec(word);
-  if (option === null) return Object.entries(SMALL_PROGRAMS).find(([, names]) => names.includes(word))?.[0];
-  return smallProgramOf(option[1] === undefined ? rest.slice(1) : rest);
+  if (option !== null) return commandOf(option[1] === undefined ? rest.slice(1) : rest);
+  return /^[a-z]/.test(word) && !rest.includes('--help') && !rest.includes('-h') ? word : undefined;
+};
+
+/** The smallest built file that certainly has the command. */
+export const programOf = (words: readonly string[]): string => {
+  const command = commandOf(words) ?? '';
+  return Object.entries(SMALL_PROGRAMS).find(([, names]) => names.includes(command))?.[0] ?? './cli.cjs';
 };

@@ -10,6 +10,7 @@
 
 import { Command, Option } from 'commander';
 import { version } from '../../package.json';
+import { saveCompileCache } from '../adapters/process/compile-cache.js';
 import { collectBuffersEarly } from '../adapters/process/dead-buffers.js';
 import { prepareHeap } from '../adapters/process/heap-settings.js';
 import { releaseMemoryWhenIdle } from '../adapters/process/idle-collector.js';
@@ -155,6 +156,7 @@ const runNode = async (
     if (startup.signal.aborted && error === startup.signal.reason) return;
     throw error;
   }
+  saveCompileCache();
   onServing(node);
   releaseMemoryWhenIdle(node);
   const failure = await Promise.race([stopped, node.failed]);

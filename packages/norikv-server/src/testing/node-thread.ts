@@ -4,6 +4,7 @@ import { uptime } from 'node:os';
 import { parentPort, workerData } from 'node:worker_threads';
 import { type Clock, encryptedFileSystem, systemClock } from 'nori-io';
 import { inlineExecutor } from 'nori-lsm';
+import { saveCompileCache } from '../adapters/process/compile-cache.js';
 import { openDataDir } from '../adapters/storage/data-dir.js';
 import { SHARD_COUNT } from '../domain/cluster/groups.js';
 import { startNode } from '../node.js';
@@ -73,6 +74,7 @@ const run = async (): Promise<void> => {
     uptimeMs,
     executor: inlineExecutor(fs, { clock }),
   });
+  saveCompileCache();
   send({ type: 'ready' });
   fail(await node.failed);
 };

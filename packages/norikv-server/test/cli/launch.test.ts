@@ -2,11 +2,12 @@ import { mkdirSync, mkdtempSync, rmSync, statSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
-import { compileCacheDir } from '../../src/cli/compile-cache.js';
+import { compileCacheDir } from '../../src/adapters/process/compile-cache.js';
 import { keyCommands } from '../../src/cli/key-commands.js';
-import { smallProgramOf } from '../../src/cli/peek-command.js';
+import { programOf } from '../../src/cli/peek-command.js';
 import { buildProgram } from '../../src/cli/program.js';
 import { toolCommands } from '../../src/cli/tool-commands.js';
+import { transferCommands } from '../../src/cli/transfer-commands.js';
 
 const names = (commands: readonly { name(): string }[]) => commands.map((each) => each.name());
 
@@ -16,15 +17,15 @@ test('the launcher selects each small program for exactly its commands, after an
     .filter(({ required }) => required)
     .flatMap(({ long, short }) => [[long!, 'get'], [`${long}=get`], [short ?? long!, 'status']]);
   for (const prefix of [[], ...prefixes, prefixes.flat()]) {
-    const selected = (file: string) =>
-      names(commands).filter((name) => smallProgramOf([...prefix, name, 'get']) === file);
-    expect([selected('./cli-keys.cjs'), selected('./cli-tools.cjs')]).toEqual([
+    const selected = (file: string) => names(commands).filter((name) => programOf([...prefix, name, 'get']) === file);
+    expect([selected('./cli-keys.cjs'), selected('./cli-tools.cjs'), selected('./cli-transfer.cjs')]).toEqual([
       names(keyCommands()),
       names(toolCommands()),
+      names(transferCommands()),
     ]);
   }
   for (const args of [[], ['--help', 'get'], ['help', 'get'], ['--endpoints'], ['gett']])
-    expect(smallProgramOf(args)).toBeUndefined();
+    expect(programOf(args)).toBe('./cli.cjs');
 });
 
 test('the compile cache is only in a folder that belongs to the user', () => {

@@ -27,7 +27,7 @@ export const BASE = RELEASES.find(({ version }) => version === BASE_RELEASE)!;
 
 const ROOT = fileURLToPath(new URL('../../../../', import.meta.url));
 const VIRTUAL_TIME = fileURLToPath(new URL('../simulation/cluster/virtual-time.ts', import.meta.url));
-/** Here the builds find their third-party packages, because the root package depends on all that any package needs. */
+/** Here the builds find their third-party packages, because the root package has all that any package bundles. */
 const CACHE = join(ROOT, 'node_modules/.cache/norikv-released');
 
 export interface Release {

@@ -23,6 +23,9 @@ const SMALL_BUDGET_SETTINGS = [
   '--max-semi-space-size=2',
 ];
 
+/** Node.js comes with compiled code for its modules, which V8 rejects once a flag has changed. */
+const MODULES_OF_A_NODE = ['cluster', 'crypto', 'dgram', 'fs/promises', 'http', 'http2', 'https', 'worker_threads'];
+
 const retained: object[] = [];
 
 /**
@@ -35,6 +38,7 @@ export const retainTickObject = (): void => process.nextTick(() => retained.push
 /** Call before loading anything else. */
 export const prepareHeap = (memoryBudgetBytes = Number.POSITIVE_INFINITY): void => {
   retainTickObject();
+  for (const name of MODULES_OF_A_NODE) process.getBuiltinModule(name);
   for (const setting of SETTINGS) setFlagsFromString(setting);
   if (isSmallBudget(memoryBudgetBytes)) for (const setting of SMALL_BUDGET_SETTINGS) setFlagsFromString(setting);
 };

@@ -12,13 +12,6 @@ export const machineCores = (read: ReadText = readOrEmpty, cores = availablePara
   return lowestLimit([cores, ...quotas]);
 };
 
-/** In how many periods so far a cgroup of this process has used up its CPU quota. */
-export const throttledPeriods = (read: ReadText = readOrEmpty): number =>
-  cgroupDirs('cpu', read).reduce(
-    (sum, dir) => sum + Number(/^nr_throttled (\d+)/m.exec(read(`${dir}/cpu.stat`))?.[1] ?? 0),
-    0,
-  );
-
 /** The unit of the times in `/proc/stat`. */
 const TICK_MS = 10;
 

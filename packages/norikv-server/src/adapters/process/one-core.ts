@@ -5,8 +5,7 @@ import { constants, getPriority, setPriority } from 'node:os';
 import { performance } from 'node:perf_hooks';
 import { setFlagsFromString } from 'node:v8';
 import { readOrEmpty } from '../../config/cgroup.js';
-import { machineCores, throttledPeriods } from './machine-cores.js';
-import { paceToQuota } from './quota-pacer.js';
+import { machineCores } from './machine-cores.js';
 
 /** As for the threads of flushes and compactions. */
 const NICENESS = 10;
@@ -28,43 +27,26 @@ const lowerHelperPriority = (): void => {
 
 const SYSTEM = {
   machineCores,
-  throttledPeriods,
   setFlagsFromString,
   lowerHelperPriority,
-  paceToQuota,
   busyMs: (): number => performance.eventLoopUtilization().active,
 };
 
-/**
- * Also follows later changes of the affinity or the quota. Once a quota has stopped the process, it paces the event loop
- * until that is idle. The timers do not keep the process alive.
- */
+/** Also follows later changes of the affinity or the quota. The timer does not keep the process alive. */
 export const adaptToOneCore = (system = SYSTEM): NodeJS.Timeout => {
-  let cores = Number.POSITIVE_INFINITY;
-  let periods = system.throttledPeriods();
+  let hasOne = false;
   let busyMs = system.busyMs();
-  let pacer: NodeJS.Timeout | undefined;
-  const endPacing = (): void => {
-    clearInterval(pacer);
-    pacer = undefined;
-  };
   const adapt = (): void => {
-    const before = { cores, periods };
-    cores = system.machineCores();
-    if (cores !== before.cores) endPacing();
-    const hasOne = cores < 2;
-    const hadOne = before.cores < 2;
-    if (hasOne !== hadOne) system.setFlagsFromString(hasOne ? '--no-parallel-scavenge' : '--parallel-scavenge');
-    if (!hasOne) return;
-    if (!hadOne) system.lowerHelperPriority();
-    periods = system.throttledPeriods();
-    if (periods > before.periods) pacer ??= system.paceToQuota(cores);
+    const hadOne = hasOne;
+    hasOne = system.machineCores() < 2;
+    if (hasOne === hadOne) return;
+    system.setFlagsFromString(hasOne ? '--no-parallel-scavenge' : '--parallel-scavenge');
+    if (hasOne) system.lowerHelperPriority();
   };
   const check = (): void => {
     const busyBeforeMs = busyMs;
     busyMs = system.busyMs();
     if (busyMs - busyBeforeMs >= BUSY_SHARE_MIN * CHECK_MS) adapt();
-    else endPacing();
   };
   adapt();
   return setInterval(check, CHECK_MS).unref();

@@ -41,7 +41,7 @@ export const WITHOUT_OPTIONS = {
     setLeaderEligible stalledPeers giveWay handOver close`,
   'raft.MemoryNodeNetwork': 'transport disconnect reconnect',
   'raft.WalStorage': `log write createGroup removeGroup compact reserve reserveForPins reservation dropKept shrink
-    freeSpace carryEarly stalledMs stats verify close`,
+    freeSpace limitSegments carryEarly stalledMs stats verify close`,
   'raft.TcpTransport': 'start setPeers send cork queuedBytes receivedBytes reachable pauseReading resumeReading close',
   'raft.RaftNode': 'status on off',
   'sstable.BlockCache': `pin insertKeyBlock removeKeyBlocks admits admitsScanned insertBlock insert forget

@@ -24,7 +24,7 @@ const callers = (count, puts, gets) => ({
 /** @type {import('../runner/rows.mjs').Suite} */
 export const embeddedStore = {
   about: 'openStore beside Deno KV on SQLite',
-  full: { rounds: 5, runs: 8, warmupMs: 1000, windowMs: 1000 },
+  full: { rounds: 5, runs: 8, warmupMs: 2000, windowMs: 1000 },
   quick: { rounds: 1, runs: 1, warmupMs: 50, windowMs: 100 },
   workloads: [
     {

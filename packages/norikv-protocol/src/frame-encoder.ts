@@ -48,15 +48,15 @@ const repeatedBytesSize = (tagBytes: number, items: readonly Uint8Array[]): numb
   return size;
 };
 
+const ownBytes = (size: number): Uint8Array => new Uint8Array(size);
+
 /** Writes one message. A single instance is reused, since encoding is synchronous. */
 class Writer {
   #bytes: Uint8Array = new Uint8Array(0);
-  #view = new DataView(this.#bytes.buffer);
   #at = 0;
 
-  begin(messageBytes: number): void {
-    this.#bytes = new Uint8Array(MESSAGE_PREFIX_BYTES + messageBytes);
-    this.#view = new DataView(this.#bytes.buffer);
+  begin(messageBytes: number, allocate = ownBytes): void {
+    this.#bytes = allocate(MESSAGE_PREFIX_BYTES + messageBytes);
     writeMessagePrefix(this.#bytes, 0, messageBytes);
     this.#at = MESSAGE_PREFIX_BYTES;
   }
@@ -64,7 +64,6 @@ class Writer {
   end(): Uint8Array {
     const bytes = this.#bytes;
     this.#bytes = EMPTY;
-    this.#view = EMPTY_VIEW;
     return bytes;
   }
 
@@ -93,8 +92,7 @@ class Writer {
   double(field: number, value: number): void {
     if (value === 0) return;
     this.tag(field, FIXED64);
-    this.#view.setFloat64(this.#at, value, true);
-    this.#at += 8;
+    this.#float64(value);
   }
 
   bytes(field: number, value: Uint8Array): void {
@@ -128,10 +126,16 @@ class Writer {
     if (values.length === 0) return;
     this.tag(field, DELIMITED);
     this.varint(values.length * 8);
-    const view = this.#view;
-    let at = this.#at;
-    for (let i = 0; i < values.length; i++, at += 8) view.setFloat64(at, values[i]!, true);
-    this.#at = at;
+    for (let i = 0; i < values.length; i++) this.#float64(values[i]!);
+  }
+
+  /** A view of each message would cost a small one as much as its encoding. */
+  #float64(value: number): void {
+    DOUBLE_VIEW.setFloat64(0, value, true);
+    const bytes = this.#bytes;
+    const at = this.#at;
+    for (let i = 0; i < 8; i++) bytes[at + i] = DOUBLE_VIEW.getUint8(i);
+    this.#at = at + 8;
   }
 }
 
@@ -139,11 +143,14 @@ const EMPTY = /* @__PURE__ */ new Uint8Array(0);
 const NO_ROWS: readonly Uint8Array[] = [];
 const NO_NUMBERS: readonly number[] = [];
 const utf8 = /* @__PURE__ */ new TextEncoder();
-const EMPTY_VIEW = /* @__PURE__ */ new DataView(/* @__PURE__ */ new ArrayBuffer(0));
+const DOUBLE_VIEW = /* @__PURE__ */ new DataView(/* @__PURE__ */ new ArrayBuffer(8));
 const writer = /* @__PURE__ */ new Writer();
 
-/** Encodes a frame as a length-prefixed gRPC message. */
-export const encodeOperationFrame = (frame: OperationColumns): Uint8Array => {
+/** Encodes a frame as a length-prefixed gRPC message. @param allocate may return uninitialized bytes */
+export const encodeOperationFrame = (
+  frame: OperationColumns,
+  allocate: (size: number) => Uint8Array = ownBytes,
+): Uint8Array => {
   const timeouts = uint32sBytes(frame.timeoutsMs);
   const ages = uint32sBytes(frame.agesMs);
   const ttlRows = uint32sBytes(frame.ttlRows);
@@ -181,6 +188,7 @@ export const encodeOperationFrame = (frame: OperationColumns): Uint8Array => {
       delimitedSize(2, traceRows) +
       repeatedBytesSize(2, traces) +
       repeatedBytesSize(2, txns),
+    allocate,
   );
   writer.uint32(1, frame.firstId);
   writer.bytes(2, frame.kinds);

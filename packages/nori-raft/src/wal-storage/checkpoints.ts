@@ -180,6 +180,19 @@ export class Checkpoints {
     await this.write(carried);
   }
 
+  /** See `WalStorage.limitSegments`. */
+  async limitSegments(count: number): Promise<void> {
+    const { groups, wal } = this.#source;
+    const span = wal.stats().segments > count ? this.#spans.at(-count)?.span : undefined;
+    if (span === undefined) return this.write();
+    this.#history.dropThrough(span);
+    for (const group of groups.values()) group.makeRoom(span);
+    const few = [...groups.values()].filter(
+      ({ oldestSpan = span + 1, bytes }) => oldestSpan <= span && bytes <= FEW_BYTES,
+    );
+    await this.write(new Map(few.map((group) => [group, group.allEntries()])));
+  }
+
   /** See `WalStorage.freeSpace`. */
   async freeSpace(): Promise<void> {
     const { groups, wal } = this.#source;

@@ -337,6 +337,19 @@ export class WalStorage implements RaftStorage {
   }
 
   /**
+   * For a program that often exits without {@link close}, to call once after each open. Each such run leaves a small
+   * segment, and may write too little for a checkpoint. This writes one, and gives up the history beyond about `count`
+   * segments.
+   * @throws RaftError as {@link write}
+   */
+  async limitSegments(count: number): Promise<void> {
+    this.#checkOpen();
+    await this.#checkpoints.limitSegments(count).catch((error: unknown) => {
+      throw asRaftError(error);
+    });
+  }
+
+  /**
    * Like {@link dropKept}, but resolves once the files that no group needs are deleted, spare ones too. Unlike
    * {@link shrink}, it needs almost no free space.
    * @throws RaftError as {@link write}

@@ -8,6 +8,17 @@ const NO_IDS: number[] = [];
 /** The column is a uint32. */
 const AGE_MS_MAX = 0xffff_ffff;
 
+/** A buffer of its own costs a small frame more than its encoding, and a large one need not be zeroed. */
+const pooledBytes = (size: number): Uint8Array => {
+  const { buffer, byteOffset } = Buffer.allocUnsafe(size);
+  return new Uint8Array(buffer, byteOffset, size);
+};
+
+/** Setting the length is slow even if that changes nothing. */
+const empty = (column: unknown[]): void => {
+  if (column.length > 0) column.length = 0;
+};
+
 /** Encodes operations into columnar frames. The columns are reused across frames, since encoding copies them. */
 export class FrameWriter {
   readonly #identity: WriteIdentity;
@@ -46,6 +57,9 @@ export class FrameWriter {
     traceRows: [],
     traceparents: [],
   };
+
+  /** The columns that each frame fills anew. */
+  readonly #lists: unknown[][] = Object.values(this.#columns).filter((each) => Array.isArray(each) && each !== NO_IDS);
 
   constructor(identity: WriteIdentity) {
     this.#identity = identity;
@@ -132,7 +146,7 @@ export class FrameWriter {
     columns.consistencies = this.#consistencyNamed ? this.#consistencies.subarray(0, this.#gets) : NO_BYTES;
     // Rows of one tick have nearly equal timeouts, so send only the shortest.
     if (this.#timeoutMax - this.#timeoutMin <= this.#timeoutMin >> 5) {
-      columns.timeoutsMs.length = Math.min(1, this.#rows);
+      if (this.#rows > 1) columns.timeoutsMs.length = 1;
       if (this.#rows > 0) columns.timeoutsMs[0] = this.#timeoutMin;
     }
     if (columns.sequences.length > 0) {
@@ -142,24 +156,18 @@ export class FrameWriter {
       columns.clientId = NO_BYTES;
       columns.floor = 0;
     }
-    if (!this.#aged) columns.agesMs.length = 0;
-    if (!this.#stalenessBound) columns.maxStalenessesMs.length = 0;
-    const bytes = encodeOperationFrame(columns);
+    if (!this.#aged) empty(columns.agesMs);
+    if (!this.#stalenessBound) empty(columns.maxStalenessesMs);
+    const bytes = encodeOperationFrame(columns, pooledBytes);
     this.#clear();
     return bytes;
   }
 
   #clear(): void {
-    const c = this.#columns;
     this.#rows = this.#gets = this.#timeoutMin = this.#timeoutMax = 0;
     this.#consistencyNamed = this.#stalenessBound = this.#aged = false;
-    c.keys.length = c.values.length = c.timeoutsMs.length = c.sequences.length = c.agesMs.length = 0;
-    c.maxStalenessesMs.length = c.scans.length = c.txns!.length = 0;
-    c.ttlRows.length = c.ttlsMs.length = c.ifAbsentRows.length = 0;
-    c.ifVersionRows.length = c.ifVersionTerms.length = c.ifVersionIndexes.length = 0;
-    c.atomicStarts.length = c.atomicCounts.length = 0;
-    c.traceRows!.length = c.traceparents!.length = 0;
-    c.cancels = NO_IDS;
+    for (const column of this.#lists) empty(column);
+    this.#columns.cancels = NO_IDS;
   }
 }
 

@@ -1,11 +1,11 @@
-import { baseFileSystem, type Clock, type FileSystem, type Keyring, nodeFileSystem, type TimerHandle } from 'nori-io';
-import { inlineExecutor, type TaskExecutor, workerExecutor } from 'nori-lsm';
+import { type Clock, type FileSystem, type Keyring, nodeFileSystem, type TimerHandle } from 'nori-io';
 import type { LocalNode } from 'norikv-client';
 import { listenInStore } from '../adapters/net/store-socket.js';
 import { heapLimitBytes } from '../adapters/process/heap-usage.js';
 import { readIdentity } from '../adapters/storage/data-dir.js';
 import { diskSpace } from '../adapters/telemetry/disk-space.js';
 import { machineMemory } from '../config/machine-memory.js';
+import { within } from '../core/time/waiting.js';
 import { StartupError } from '../domain/startup-error.js';
 import type { Logger } from '../ports/logger.js';
 import type { NodeHost } from '../wiring/node-host.js';
@@ -13,8 +13,11 @@ import { type RunningNode, startNodeOn } from '../wiring/start.js';
 import { LocalPorts } from './local-ports.js';
 import { StoreClock, withoutReferences } from './store-clock.js';
 import { storeConfig } from './store-config.js';
+import { type StoreExecutor, storeExecutor } from './store-executor.js';
 
 const SAMPLE_INTERVAL_MS = 2000;
+/** A stop cancels a compaction. Without this wait, a program that only runs briefly would never complete one. */
+const COMPACTION_WAIT_MS = 1000;
 const FOREVER_MS = Number.POSITIVE_INFINITY;
 
 export interface EmbeddedDependencies {
@@ -31,13 +34,12 @@ const inCluster = (dataDir: string, others: readonly string[]): StartupError =>
       'so it cannot be opened alone. Start the nodes with norikv start, and use NoriClient.connect instead of openStore.',
   );
 
-/** A bundle may lack the script of the threads. Background work then shares the event loop, in slices. */
-const executorFor = (fs: FileSystem, clock: Clock): TaskExecutor => {
-  try {
-    if (baseFileSystem(fs) === nodeFileSystem) return workerExecutor();
-  } catch {}
-  return inlineExecutor(fs, { clock });
-};
+interface StartedNode {
+  readonly clock: StoreClock;
+  readonly node: RunningNode;
+  readonly ports: LocalPorts;
+  readonly executor: StoreExecutor;
+}
 
 /** Samples the node's health. The metrics of the process are the program's, and collecting them would slow it. */
 const healthSampler =
@@ -63,16 +65,12 @@ export class EmbeddedNode {
   readonly #system: Clock;
   readonly #node: RunningNode;
   readonly #ports: LocalPorts;
+  readonly #executor: StoreExecutor;
   readonly #closeSocket: (() => void) | undefined;
   #stopping: Promise<void> | undefined;
 
-  private constructor(
-    dataDir: string,
-    deps: EmbeddedDependencies,
-    clock: StoreClock,
-    node: RunningNode,
-    ports: LocalPorts,
-  ) {
+  private constructor(dataDir: string, deps: EmbeddedDependencies, { clock, node, ports, executor }: StartedNode) {
+    this.#executor = executor;
     this.clock = clock;
     this.#system = deps.clock;
     this.#node = node;
@@ -96,6 +94,7 @@ export class EmbeddedNode {
     const host: NodeHost = {
       ports: (parts) => (ports = new LocalPorts(parts, clock, deps.clock)),
       refusePeers,
+      startsOften: true,
       membership: () => Promise.reject(refusePeers()),
       peers: () => {
         throw refusePeers();
@@ -106,11 +105,12 @@ export class EmbeddedNode {
     const keepAlive = deps.clock.setTimer(FOREVER_MS, () => {});
     try {
       const { nodeId = 'n1' } = (await readIdentity(fs, dataDir)) ?? {};
-      const given = { fs, logger, encryptionKeys, clock: nodeClock, executor: executorFor(fs, nodeClock) };
+      const executor = storeExecutor(fs, nodeClock);
+      const given = { fs, logger, encryptionKeys, clock: nodeClock, executor };
       const node = await startNodeOn(host, storeConfig(nodeId, dataDir), given);
       // The log may have had a join that the stored meta state lacked.
       const others = ports.members.filter((id) => id !== nodeId);
-      if (others.length === 0) return new EmbeddedNode(dataDir, deps, clock, node, ports);
+      if (others.length === 0) return new EmbeddedNode(dataDir, deps, { clock, node, ports, executor });
       await node.stop('peers');
       throw refusePeers(others);
     } catch (error) {
@@ -154,6 +154,7 @@ export class EmbeddedNode {
     const keepAlive = this.#system.setTimer(FOREVER_MS, () => {});
     this.#closeSocket?.();
     try {
+      await within(this.clock, COMPACTION_WAIT_MS, this.#executor.settled());
       await this.#node.stop('close');
     } finally {
       this.clock.close();

@@ -36,6 +36,11 @@ export interface NodeHost {
   readonly restartWatcher?: RestartWatcher;
   /** Set if the node cannot have peers: the error for a directory that has some. */
   readonly refusePeers?: (others: readonly string[]) => Error;
+  /**
+   * The process may live for a moment only, and exit without a stop. The store then flushes at its start and its stop
+   * unless the replay is short, limits its log's segments, and does not pace its compactions. Default: false.
+   */
+  readonly startsOften?: boolean;
   readonly dashboardFile?: URL | undefined;
   /** Creates the exporters. Default: the node exports nothing. */
   telemetry?(options: TelemetryOptions, deps: TelemetryDependencies): Telemetry;

@@ -4,7 +4,7 @@ import { isSmallBudget } from '../config/memory-budget.js';
 import { asStartupError } from '../domain/startup-error.js';
 import type { ClusterRuntime } from './cluster.js';
 import type { NodeDependencies, NodeWithFiles } from './node-context.js';
-import { type OpenedStore, openStore } from './store.js';
+import { hasShortReplay, type OpenedStore, openStore } from './store.js';
 import type { Served } from './subsystems.js';
 
 /** Each node shrinks its memtables by a random share up to this, so that nodes do not flush and compact in step. */
@@ -40,6 +40,7 @@ export const openNodeStore = async (
 ): Promise<Served<OpenedStore>> => {
   const { config, dataDir, clock, logger, health } = node;
   const { nodeId, memtableBytes, blockCacheBytes, logSegmentBytes, ballastBytes, fsync, pinnedAllowanceBytes } = config;
+  const { startsOften = false } = node.host;
   health.watchMemoryBudget();
   const dirs = await dataDir.store();
   node.subsystems.add({ close: { monitors: () => health.replay.close() } });
@@ -71,6 +72,7 @@ export const openNodeStore = async (
   const environment = {
     ...node,
     executor: given.executor,
+    startsOften,
     signal: given.signal,
     replayMonitor: health.replay,
     tableReads: {
@@ -106,7 +108,8 @@ export const openNodeStore = async (
   };
   const flushAndClose = async (sinceMs: number): Promise<void> => {
     const untilMs = sinceMs + Math.max(STOP_MS, config.drainTimeoutMs + FLUSH_MS);
-    const err = await store.close({ flush: true, timeoutMs: Math.max(0, untilMs - clock.monotonic()) });
+    const flush = !(startsOften && hasShortReplay(store));
+    const err = await store.close({ flush, timeoutMs: Math.max(0, untilMs - clock.monotonic()) });
     if (err !== undefined) logger.warn({ err }, 'Memtables were not flushed. The next start replays the log');
   };
   return {

@@ -66,3 +66,18 @@ test.each(['esm', 'cjs'] as const)(
     expect(existsSync(join(scratch, 'embedded'))).toBe(false);
   },
 );
+
+test.each(['esm', 'cjs'] as const)('an embedded store in an %s bundle needs no setting', async (format) => {
+  // It writes more than a memtable, which would otherwise be flushed in a thread.
+  const contents = `
+    import { openStore } from 'norikv/embedded';
+    openStore('store-${format}').then(async (db) => {
+      for (let key = 0; key < 20; key++) await db.put(String(key), new Uint8Array(1_000_000));
+      console.log((await db.get('0')).value.length);
+      await db.close();
+    });`;
+  const outfile = join(scratch, format === 'esm' ? 'store.mjs' : 'store.cjs');
+  const options = { bundle: true, platform: 'node', logLevel: 'error' } as const;
+  await build({ stdin: { contents, resolveDir: project }, outfile, format, ...options });
+  expect(await run(process.execPath, [outfile], { cwd: scratch })).toEqual({ stdout: '1000000\n', stderr: '' });
+});

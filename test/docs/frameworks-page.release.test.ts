@@ -26,10 +26,9 @@ const OWN_FILES = {
     import { db } from '../../first-db.mjs';
     export const GET = async () => new Response(await db.getString('visits'));`,
   'app/embedded/route.js': `
-    import { startTestCluster } from '../../bundled/testing.js';
+    import { openStore } from '../../bundled/embedded.js';
     export async function POST() {
-      const cluster = await startTestCluster({ dataDir: './embedded-data', nodes: 1 });
-      return Response.json(await cluster.client.increment('starts').finally(() => cluster.close()));
+      return Response.json(await (await openStore('./embedded-data')).increment('starts'));
     }`,
   'use-storage.mjs': `
     import { deepEqual } from 'node:assert/strict';

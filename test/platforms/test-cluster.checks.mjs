@@ -21,7 +21,7 @@ check('a test cluster serves through a kill, a restart and a split', async () =>
   assert.deepEqual([await cluster.client.getString('before'), await cluster.client.getString('during')], ['1', '2']);
 });
 
-check('a secure embedded cluster keeps its data', async () => {
+check('a secure test cluster keeps the data in its dataDir', async () => {
   const options = { nodes: 1, secure: true, dataDir: './app/data' };
   const first = await start(options);
   await first.client.put('color', 'green');

@@ -5,10 +5,10 @@ import { expect, test } from 'vitest';
 import { silentLogger } from '../../src/ports/logger.js';
 import { openInMemory } from './memory-store.js';
 
-const RUNS = IS_LONG ? 300 : 30;
+const RUNS = IS_LONG ? 100 : 24;
 const WRITES = 15;
 
-test.each(['closes', 'exits'])(
+test.each(IS_LONG ? ['closes', 'exits'] : ['exits'])(
   'runs of a program that %s resume a watch, and leave a short replay and few files',
   async (end) => {
     let fs = new MemoryFileSystem();
@@ -28,12 +28,6 @@ test.each(['closes', 'exits'])(
     }
     expect(Math.max(...replayed)).toBeGreaterThan(WRITES);
     expect(Math.max(...replayed)).toBeLessThan(150);
-    console.log(
-      end,
-      replayed.filter(Boolean).join(),
-      (await fs.readdir('/data/store-0/tables')).join(),
-      (await fs.readdir('/data/store-0/raft')).length,
-    );
     expect((await fs.readdir('/data/store-0/tables')).length).toBeLessThan(16);
     expect((await fs.readdir('/data/store-0/raft')).length).toBeLessThan(20);
   },

@@ -27,17 +27,13 @@ const TSCONFIG = fileURLToPath(new URL('tsconfig.json', import.meta.url));
 
 const readJson = (path: string) => JSON.parse(readFileSync(path, 'utf8'));
 
-/** The declarations take the types of a dependency from its build, which is quicker, and others from their sources. */
-const typePaths = (folder: string): Record<string, string[]> => {
-  const { dependencies = {} } = readJson(join(folder, 'package.json'));
-  const sources = Object.entries<[string]>(readJson(TSCONFIG).compilerOptions.paths);
-  return Object.fromEntries([
-    ...sources.map(([name, [path]]) => {
-      const isBuilt = name.split('/')[0]! in dependencies;
-      return [name, [join(TSCONFIG, '..', isBuilt ? path.replace(/src(.*)ts$/, 'dist$1d.cts') : path)]];
-    }),
-    ...PRIVATE_MODULES.map((name) => [name, [join(TSCONFIG, '../packages', `${name.replace('/', '/src/')}.ts`)]]),
-  ]);
+/** Where scripts/build/declare.mjs has put the declarations of a source file. */
+const declarationOf = (source: string): string =>
+  source.replace(join(TSCONFIG, '../packages'), join(TSCONFIG, '../.turbo/types')).replace(/ts$/, 'd.ts');
+
+const declarationPaths = (): Record<string, string[]> => {
+  const paths = Object.entries<[string]>(readJson(TSCONFIG).compilerOptions.paths);
+  return Object.fromEntries(paths.map(([name, [path]]) => [name, [declarationOf(join(TSCONFIG, '..', path))]]));
 };
 
 interface LibraryOptions {
@@ -48,18 +44,23 @@ interface LibraryOptions {
    * does so. Elsewhere a class is one type, and can be passed between the two module systems.
    */
   readonly ownTypes?: boolean;
+  /** Entry points that jest cannot load. */
+  readonly withoutCommonJs?: readonly string[];
   readonly plugins?: NonNullable<Options['esbuildPlugins']>;
   /** Writes further files to dist/, and returns what it has bundled. */
   readonly buildMore?: (dist: string) => Promise<readonly Metafile[]>;
 }
 
 /** @param entries the package's entry points, by the name of the built file */
-export const library = (entries: Entries, { programs, ownTypes, plugins = [], buildMore }: LibraryOptions = {}) => {
+export const library = (entries: Entries, options: LibraryOptions = {}) => {
+  const { programs, ownTypes, withoutCommonJs = [], plugins = [], buildMore } = options;
   // scripts/build/build.mjs describes the values.
-  const { NORI_BUILD = 'complete' } = process.env;
+  const { NORI_BUILD = 'code' } = process.env;
   const folder = process.cwd();
+  const hasTypes = NORI_BUILD === 'complete' && !readJson(join(folder, 'package.json')).private;
   const dist = resolve('dist');
   const names = Object.keys(entries);
+  const copied = names.filter((name) => !withoutCommonJs.includes(name));
   const common: Options = {
     platform: 'node',
     target: 'node26',
@@ -82,25 +83,24 @@ export const library = (entries: Entries, { programs, ownTypes, plugins = [], bu
       { name: 'metafile', setup: ({ onEnd }) => onEnd(({ metafile }) => void (metafile && metafiles.push(metafile))) },
     ],
     plugins: [{ name: 'ASCII', renderChunk: (text) => ({ code: asAscii(text) }) }],
-    esbuildOptions: (options) => {
-      options.absWorkingDir = folder;
+    esbuildOptions: (esbuild) => {
+      esbuild.absWorkingDir = folder;
       // Only the ES modules of the libraries allow tree shaking.
-      options.conditions = ['module'];
+      esbuild.conditions = ['module'];
     },
     onSuccess: async () => {
       const notices = noticesOf([...metafiles, ...((await buildMore?.(dist)) ?? [])], folder);
       if (notices !== '') writeFileSync(join(dist, 'THIRD-PARTY-NOTICES.txt'), notices);
-      if (NORI_BUILD !== 'runtime') await writeCommonJs(dist, names);
-      if (NORI_BUILD !== 'complete' || ownTypes) return;
+      if (NORI_BUILD !== 'runtime') await writeCommonJs(dist, copied);
+      if (!hasTypes || ownTypes) return;
       for (const name of names) writeFileSync(join(dist, `${name}.d.ts`), `export * from './${name}.cjs';\n`);
     },
   };
   const declarations: Options = {
     ...common,
-    entry: { ...entries },
+    entry: Object.fromEntries(names.map((name) => [name, declarationOf(resolve(entries[name]!))])),
     format: ownTypes ? ['esm', 'cjs'] : 'cjs',
-    // `npm run check` checks the types. Doing it here too would make this step take half as long again.
-    dts: { only: true, compilerOptions: { noCheck: true, paths: typePaths(folder) } },
+    dts: { only: true, compilerOptions: { paths: declarationPaths() } },
   };
-  return defineConfig(NORI_BUILD === 'complete' ? [code, declarations] : [code]);
+  return defineConfig(hasTypes ? [code, declarations] : [code]);
 };

@@ -1,7 +1,7 @@
 // @ts-expect-error a script without declarations
 import { lazyBuiltins } from '../../scripts/build/plugins.mjs';
 // @ts-expect-error a script without declarations
-import { buildPrograms } from '../../scripts/build/programs.mjs';
+import { buildPrograms, embeddedLoader } from '../../scripts/build/programs.mjs';
 import { library } from '../../tsup.base.js';
 // @ts-expect-error a script without declarations
 import { buildDashboard } from './dashboard/build.mjs';
@@ -9,8 +9,13 @@ import { buildDashboard } from './dashboard/build.mjs';
 export default library(
   { index: 'src/index.ts', embedded: 'src/embedded.ts', testing: 'src/testing.ts' },
   {
-    programs: { 'lock-watchdog': 'src/cli/lock/watchdog-main.ts' },
-    plugins: [lazyBuiltins],
+    programs: {
+      'lock-watchdog': 'src/cli/lock/watchdog-main.ts',
+      'bench-generator': 'src/cli/bench/generator-main.ts',
+    },
+    // Tests start a node through the other two.
+    withoutCommonJs: ['index'],
+    plugins: [lazyBuiltins, embeddedLoader],
     buildMore: async (dist) => (await Promise.all([buildPrograms(dist), buildDashboard(dist)]))[0],
   },
 );

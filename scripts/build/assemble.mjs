@@ -12,7 +12,7 @@ const folderOf = (component) => (component === 'norikv-server' ? '.' : component
 
 /**
  * The entry points of `norikv`. `file` is the path in dist/, without its extension.
- * @returns {{ subpath: string, file: string, source: string }[]}
+ * @returns {{ component: string, subpath: string, file: string, source: string }[]}
  */
 export function entriesOfNorikv() {
   return COMPONENTS.flatMap((component) => {
@@ -25,6 +25,7 @@ export function entriesOfNorikv() {
         // As in `norikv`, `norikv/web` and `norikv/testing`.
         const isAtTop = short === 'client' || (short === 'server' && subpath !== '.');
         return {
+          component,
           subpath: isAtTop ? subpath : `./${short}${subpath.slice(1)}`,
           file: posix.join(folderOf(component), name),
           source: join(root, folder, 'src', `${name}.ts`),

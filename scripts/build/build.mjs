@@ -10,8 +10,8 @@ import { spawnSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { existsSync, mkdirSync, openSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { parseArgs } from 'node:util';
-import { PACKAGES, root, withDependencies } from '../release/packages.mjs';
-import { assemble, COMPONENTS, filesBelow } from './assemble.mjs';
+import { PACKAGES, root } from '../release/packages.mjs';
+import { assemble, COMPONENTS, entriesOfNorikv, filesBelow } from './assemble.mjs';
 
 const LOG = '.reports/build.log';
 const TURBO = 'node_modules/turbo/bin/turbo';
@@ -73,7 +73,7 @@ function buildWithTurbo(names) {
 /** @param {readonly string[]} names */
 async function buildInTurn(names) {
   const { build } = await import('tsup');
-  for (const name of withDependencies(names.length > 0 ? names : COMPONENTS)) {
+  for (const name of names.length > 0 ? names : COMPONENTS) {
     process.chdir(PACKAGES.get(name).folder);
     // esbuild has already printed its errors, with their places in the source.
     await build({ silent: true }).catch((error) => fail(error.errors ? '' : `${error.stack}\n`));
@@ -96,6 +96,10 @@ if (!values['if-changed'] || !isBuilt(sources, level)) {
   // The marker is written last, so that an interrupted build is repeated.
   rmSync(MARKER, { force: true });
   process.env.NORI_BUILD = level;
+  if (isComplete) {
+    const entries = entriesOfNorikv().filter(({ component }) => names.length === 0 || names.includes(component));
+    (await import('./declare.mjs')).declare(entries.map(({ source }) => source));
+  }
   if (hasTurbo) buildWithTurbo(names);
   else await buildInTurn(names);
   if (names.length === 0) {

@@ -26,6 +26,8 @@ export async function writeCommonJs(dist, entries) {
       platform: 'node',
       target: 'node26',
       bundle: true,
+      minifyWhitespace: true,
+      lineLimit: 120,
       supported: { 'dynamic-import': FOREIGN_IMPORT.test(readFileSync(join(dist, file), 'utf8')) },
       // Never called. Node requires the ES module, so file-tracing tools must see it as a dependency.
       footer: { js: entries.includes(file.slice(0, -3)) ? `void (() => require.resolve('./${file}'));` : '' },
@@ -37,7 +39,7 @@ export async function writeCommonJs(dist, entries) {
           setup: ({ onResolve }) =>
             onResolve({ filter: /./ }, ({ path, kind }) => {
               if (kind === 'entry-point') return undefined;
-              if (!path.startsWith('./')) return { path, external: true, sideEffects: false };
+              if (!path.startsWith('./') || path.endsWith('.cjs')) return { path, external: true, sideEffects: false };
               files.add(path.slice(2));
               return { path: path.replace(/js$/, 'cjs'), external: true };
             }),

@@ -1,5 +1,5 @@
-// Builds the programs of the server: the command `norikv`, and the threads that it and the test cluster start. Each is
-// one CommonJS file with all its imports, so that Node.js resolves no package and does not start its ES module loader.
+// Builds the programs of the server: the command `norikv`, the node of `openStore`, and the threads of the test cluster.
+// Each is one CommonJS file with its imports, which the compile cache can hold and Node.js loads without resolving any.
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -10,17 +10,48 @@ import { asAscii, connectWithoutFetch, lazyBuiltins } from './plugins.mjs';
 const root = fileURLToPath(new URL('../..', import.meta.url));
 const server = join(root, 'packages/norikv-server');
 
+/**
+ * Makes the file export a function, which gets its `require` and its URL from embedded-loader.mjs. The file then works
+ * in an application's bundle of any format.
+ * @type {import('esbuild').Plugin}
+ */
+const linkedByLoader = {
+  name: 'linked by the loader',
+  setup({ initialOptions, onResolve }) {
+    // The parentheses make V8 compile the function in its first pass.
+    initialOptions.banner = { js: 'module.exports = (function (require, module, moduleUrl) {' };
+    initialOptions.footer = { js: '});' };
+    initialOptions.inject = [];
+    const LINKED = /^nori-(io)$|^norikv-(client)$|\/(startup-error)\.js$/;
+    onResolve({ filter: LINKED }, ({ path }) => ({
+      path: `linked:${LINKED.exec(path).slice(1).join('')}`,
+      external: true,
+    }));
+  },
+};
+
+/**
+ * For the build of the server's entry points: `openStore` comes from the program `embedded-node`.
+ * @type {import('esbuild').Plugin}
+ */
+export const embeddedLoader = {
+  name: 'loader of the embedded node',
+  setup({ onResolve }) {
+    onResolve({ filter: /\/open-store\.js$/ }, () => ({ path: join(root, 'scripts/build/embedded-loader.mjs') }));
+    onResolve({ filter: /\/embedded-node\.cjs$/ }, ({ path }) => ({ path, external: true }));
+  },
+};
+
 /** By the name of the built file. A client serves no RPC, so its Connect can do without `fetch`. */
 const PROGRAMS = {
   launch: { source: 'src/cli/launch.ts' },
   cli: { source: 'src/cli/main.ts' },
   'cli-keys': { source: 'src/cli/keys-main.ts', isClient: true },
   'cli-tools': { source: 'src/cli/tools-main.ts', isClient: true },
-  'cli-transfer': { source: 'src/cli/transfer-main.ts', isClient: true },
-  'bench-generator': { source: 'src/cli/bench/generator-main.ts', isClient: true },
   'test-node': { source: 'src/testing/node-launch.ts' },
   'test-node-thread': { source: 'src/testing/node-thread.ts' },
   'test-certificates': { source: 'src/testing/certificates-thread.ts' },
+  'embedded-node': { source: 'src/embedded/open-store.ts', isLinked: true },
   // nori-lsm looks for it beside the program.
   'lsm-worker': { source: '../nori-lsm/src/lsm-worker.ts' },
 };
@@ -34,7 +65,7 @@ export function buildPrograms(outdir, { hasChecks = false, only = Object.keys(PR
   mkdirSync(outdir, { recursive: true });
   /** @type {(name: string) => Promise<import('esbuild').Metafile>} */
   const buildProgram = async (name) => {
-    const { source, isClient } = PROGRAMS[name];
+    const { source, isClient, isLinked } = PROGRAMS[name];
     const { outputFiles, metafile } = await build({
       absWorkingDir: server,
       entryPoints: [source],
@@ -55,7 +86,12 @@ export function buildPrograms(outdir, { hasChecks = false, only = Object.keys(PR
       inject: [join(root, 'scripts/build/commonjs-url.mjs')],
       define: { 'globalThis.NORI_CHECKS': String(hasChecks), 'import.meta.url': 'moduleUrl' },
       tsconfig: join(root, 'tsconfig.json'),
-      plugins: [embedLz4, lazyBuiltins, ...(isClient ? [connectWithoutFetch] : [])],
+      plugins: [
+        embedLz4,
+        lazyBuiltins,
+        ...(isClient ? [connectWithoutFetch] : []),
+        ...(isLinked ? [linkedByLoader] : []),
+      ],
     });
     writeFileSync(join(outdir, `${name}.cjs`), asAscii(outputFiles[0].text));
     return metafile;

@@ -26,6 +26,7 @@ test('it exports what each package exports, with types, for ES modules and Commo
     entries.map(({ subpath, file }) => {
       const built = `./dist/${file}`;
       const types = { import: `${built}.d.ts`, default: `${built}.d.cts` };
+      if (subpath === './server') return [subpath, { types: types.import, default: `${built}.js` }];
       return [
         subpath,
         {

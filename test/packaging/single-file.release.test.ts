@@ -1,4 +1,4 @@
-// A program with nori-lsm runs as one file, without node_modules and without configuring its bundler.
+// A program with nori-lsm or `openStore` runs as one file, without node_modules and without configuring its bundler.
 import { execFile } from 'node:child_process';
 import {
   appendFileSync,
@@ -18,7 +18,7 @@ import { promisify } from 'node:util';
 import { build } from 'esbuild';
 import { expect, onTestFinished, test } from 'vitest';
 import { lacking, runs } from '../support/prerequisites.js';
-import { root } from '../support/workspace.js';
+import { readText, root } from '../support/workspace.js';
 
 const run = promisify(execFile);
 const PROGRAM = `import { Lsm } from 'nori-lsm';
@@ -29,6 +29,15 @@ const PROGRAM = `import { Lsm } from 'nori-lsm';
     if (step === 'compact') await db.compact();
     await db.close();
     console.log(before?.length + ' ' + (db.stats().savedBytes > 0));
+  });`;
+
+const STORE_PROGRAM = `import { NoriClient } from 'norikv';
+  import { openStore, StartupError } from 'norikv/embedded';
+  openStore('data').then(async (db) => {
+    const count = await db.increment('count');
+    await db.close();
+    const refusal = await openStore('.').catch((error) => error);
+    console.log(count + ' ' + (db instanceof NoriClient) + ' ' + (refusal instanceof StartupError));
   });`;
 
 const esbuild = async (app, format, outfile) => {
@@ -90,20 +99,35 @@ const LACKING = {
   Bun: lacking(runs('bun', '--version'), 'install Bun 1.5 or later'),
 };
 
+/** Bundles a program with the packages in these folders, and removes them. Returns the command and its folder. */
+const bundled = async (bundle, program, folders) => {
+  const scratch = mkdtempSync(join(tmpdir(), 'nori-single-file-'));
+  onTestFinished(() => rmSync(scratch, { recursive: true, force: true }));
+  const [app, out] = [join(scratch, 'app'), join(scratch, 'out')];
+  for (const folder of folders) {
+    const installed = join(app, 'node_modules', JSON.parse(readText(`${folder}/package.json`)).name);
+    for (const part of ['dist', 'package.json'])
+      cpSync(join(root, folder, part), join(installed, part), { recursive: true });
+  }
+  mkdirSync(out);
+  writeFileSync(join(app, 'package.json'), '{}');
+  writeFileSync(join(app, 'main.mjs'), program);
+  const [command, ...args] = await bundle(app, out);
+  rmSync(app, { recursive: true });
+  return { command, args, out };
+};
+
 for (const [name, bundle] of Object.entries(BUNDLERS)) {
-  test.skipIf(LACKING[name])(`${name}: compresses, and warns once if it needs a thread`, async () => {
-    const scratch = mkdtempSync(join(tmpdir(), 'nori-single-file-'));
-    onTestFinished(() => rmSync(scratch, { recursive: true, force: true }));
-    const [app, out] = [join(scratch, 'app'), join(scratch, 'out')];
-    for (const each of ['nori-lsm', 'nori-io', 'nori-observe', 'nori-sstable', 'nori-wal']) {
-      cpSync(join(root, 'packages', each, 'dist'), join(app, 'node_modules', each, 'dist'), { recursive: true });
-      cpSync(join(root, 'packages', each, 'package.json'), join(app, 'node_modules', each, 'package.json'));
+  test.skipIf(LACKING[name])(`${name}: openStore keeps its data, and prints nothing`, async () => {
+    const { command, args, out } = await bundled(bundle, STORE_PROGRAM, ['.']);
+    for (const count of [1, 2]) {
+      expect(await run(command, args, { cwd: out })).toEqual({ stdout: `${count} true true\n`, stderr: '' });
     }
-    mkdirSync(out);
-    writeFileSync(join(app, 'package.json'), '{}');
-    writeFileSync(join(app, 'main.mjs'), PROGRAM);
-    const [command, ...args] = await bundle(app, out);
-    rmSync(app, { recursive: true });
+  });
+
+  test.skipIf(LACKING[name])(`${name}: compresses, and warns once if it needs a thread`, async () => {
+    const folders = ['lsm', 'io', 'observe', 'sstable', 'wal'].map((each) => `packages/nori-${each}`);
+    const { command, args, out } = await bundled(bundle, PROGRAM, folders);
     const tool = (...steps) => run(command, [...args, 'data/db', ...steps], { cwd: out });
 
     expect(await tool('put')).toEqual({ stdout: 'undefined true\n', stderr: '' });

@@ -34,8 +34,7 @@ const scriptsOf = async (...args: string[]): Promise<string[]> => {
 
 test.each([
   ['-o json put k v', 'cli-keys.cjs'],
-  ['usage', 'cli-tools.cjs'],
-  ['export', 'cli-transfer.cjs'],
+  ['export', 'cli-tools.cjs'],
 ])('norikv %s loads three files, and not fetch', async (line, program) => {
   const files = await scriptsOf(join(root, 'packages/norikv-server/bin/norikv.js'), ...line.split(' '));
   expect(files.map((url) => basename(url))).toEqual(['norikv.js', 'launch.cjs', program]);

@@ -23,6 +23,9 @@ const entries = [{ manifest: JSON.parse(readText('package.json')) }, ...packages
 
 const IMPORT = /^(?:import|(?:import |export |\}).* from) ['"]([^.][^'"]*)['"];$/gm;
 
+/** Those with a CommonJS copy. */
+const copied = entries.filter((entry) => !/^norikv.server$/.test(entry));
+
 let scratch: string;
 beforeAll(() => {
   scratch = mkdtempSync(join(tmpdir(), 'nori-surroundings-'));
@@ -60,16 +63,16 @@ describe('every entry', () => {
     process.exit();
   })();`;
 
-  const load = async (...options: string[]): Promise<unknown> => {
+  const load = async (names: readonly string[], ...options: string[]): Promise<unknown> => {
     const dir = project(`entries${options.length}`);
     writeFileSync(join(dir, 'main.js'), PROGRAM);
-    return JSON.parse((await run(process.execPath, [...options, 'main.js', ...entries], { cwd: dir })).stdout);
+    return JSON.parse((await run(process.execPath, [...options, 'main.js', ...names], { cwd: dir })).stdout);
   };
 
   test(
     'is one copy for both require and import',
     async () => {
-      expect(await load()).toEqual(entries.map((entry) => ({ entry, isOne: true, isSameNames: true })));
+      expect(await load(entries)).toEqual(entries.map((entry) => ({ entry, isOne: true, isSameNames: true })));
     },
     TIMEOUT_MS,
   );
@@ -77,8 +80,8 @@ describe('every entry', () => {
   test(
     'has the same exports where require cannot load ES modules',
     async () => {
-      expect(await load('--no-experimental-require-module')).toEqual(
-        entries.map((entry) => ({ entry, isOne: false, isSameNames: true })),
+      expect(await load(copied, '--no-experimental-require-module')).toEqual(
+        copied.map((entry) => ({ entry, isOne: false, isSameNames: true })),
       );
     },
     TIMEOUT_MS,
@@ -93,7 +96,7 @@ test(
     cpSync(join(root, 'test/surroundings/main.ts'), join(source, 'main.ts'));
     writeFileSync(
       join(source, 'entries.ts'),
-      entries.map((entry, index) => `export * as entry${index} from '${entry}';\n`).join(''),
+      copied.map((entry, index) => `export * as entry${index} from '${entry}';\n`).join(''),
     );
     const kinds = {
       node16: { module: 'node16' },
@@ -185,12 +188,12 @@ describe('jest with its defaults', () => {
     'runs tests that use the packages',
     async () => {
       const dir = project('jest', { 'jest-environment-jsdom': 'jest-environment-jsdom' });
-      for (const name of ['store', 'level', 'page'])
+      for (const name of ['store', 'level', 'page', 'node'])
         cpSync(join(root, `test/surroundings/${name}.test.js`), join(dir, `${name}.test.js`));
       writeFileSync(join(dir, 'node.json'), JSON.stringify(node.rpc));
       const command = [join(root, 'node_modules/jest/bin/jest.js')];
       const { stderr } = await run(process.execPath, command, { cwd: dir }).catch((error) => error);
-      expect(stderr).toContain('Tests:       5 passed, 5 total');
+      expect(stderr).toContain('Tests:       7 passed, 7 total');
     },
     TIMEOUT_MS,
   );

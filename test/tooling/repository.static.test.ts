@@ -68,7 +68,8 @@ test.each(published)('$folder has a README, and exports that point to dist', ({ 
   expect(readText(`packages/${folder}/README.md`)).toMatch(new RegExp(`^# ${folder}\\b`));
   expect(Object.keys(manifest.exports ?? {})).toContain('.');
   for (const [subpath, target] of Object.entries(manifest.exports ?? {})) {
-    if (typeof target === 'string') continue;
+    // `startNode` has no CommonJS copy.
+    if (typeof target === 'string' || (folder === 'norikv-server' && subpath === '.')) continue;
     const built = `./dist/${subpath === '.' ? 'index' : subpath.slice(2)}`;
     // Node uses the first condition it supports, so `import` and `require` load one file. Bundlers use `module`.
     expect(Object.entries(target as object), subpath).toEqual([

@@ -1,10 +1,9 @@
 // Which program the launcher must load, decided without loading the argument parser.
 
-/** The commands of key-commands.ts, tool-commands.ts and transfer-commands.ts. */
+/** The commands of key-commands.ts and tool-commands.ts. */
 const SMALL_PROGRAMS = {
   './cli-keys.cjs': ['put', 'get', 'delete', 'scan', 'increment', 'touch'],
-  './cli-tools.cjs': ['txn', 'watch', 'lock', 'status', 'usage', 'check'],
-  './cli-transfer.cjs': ['export', 'import', 'backup'],
+  './cli-tools.cjs': ['txn', 'watch', 'lock', 'export', 'import', 'backup', 'status', 'usage', 'check'],
 };
 const GLOBAL_OPTION = /^(?:-o|--(?:endpoints|output|timeout-ms|certs-dir|token-file)(=.*)?)$/;
 

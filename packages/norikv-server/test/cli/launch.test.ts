@@ -7,7 +7,6 @@ import { keyCommands } from '../../src/cli/key-commands.js';
 import { programOf } from '../../src/cli/peek-command.js';
 import { buildProgram } from '../../src/cli/program.js';
 import { toolCommands } from '../../src/cli/tool-commands.js';
-import { transferCommands } from '../../src/cli/transfer-commands.js';
 
 const names = (commands: readonly { name(): string }[]) => commands.map((each) => each.name());
 
@@ -18,10 +17,9 @@ test('the launcher selects each small program for exactly its commands, after an
     .flatMap(({ long, short }) => [[long!, 'get'], [`${long}=get`], [short ?? long!, 'status']]);
   for (const prefix of [[], ...prefixes, prefixes.flat()]) {
     const selected = (file: string) => names(commands).filter((name) => programOf([...prefix, name, 'get']) === file);
-    expect([selected('./cli-keys.cjs'), selected('./cli-tools.cjs'), selected('./cli-transfer.cjs')]).toEqual([
+    expect([selected('./cli-keys.cjs'), selected('./cli-tools.cjs')]).toEqual([
       names(keyCommands()),
       names(toolCommands()),
-      names(transferCommands()),
     ]);
   }
   for (const args of [[], ['--help', 'get'], ['help', 'get'], ['--endpoints'], ['gett']])

@@ -77,30 +77,28 @@ const writeCache = (file: string, sourceChecksum: number, uses: readonly string[
 export interface ProgramRun {
   /** What the program will do, such as the name of a command. The first run of each use adds to the cache. */
   readonly use: string;
-  /** A node has its own cache, which {@link saveCompileCache} writes. That of a command is written when it succeeds. */
+  /** A node has its own cache, which {@link saveCompileCache} writes. Any other is written at a successful exit. */
   readonly isNode: boolean;
 }
 
 /**
  * `NODE_COMPILE_CACHE` selects another folder for the cache, and `NODE_DISABLE_COMPILE_CACHE` none.
  * @param path a CommonJS file in ASCII, without `import()`
+ * @returns its exports
  */
-export const runCached = (path: string, { use, isNode }: ProgramRun): void => {
+export const runCached = (path: string, { use, isNode }: ProgramRun): unknown => {
   const { env } = process;
   const uid = process.geteuid?.();
   const dir = env.NODE_DISABLE_COMPILE_CACHE ? undefined : env.NODE_COMPILE_CACHE || compileCacheDir(env, uid);
   const require = createRequire(path);
-  if (dir === undefined || 'bun' in process.versions || 'deno' in process.versions) {
-    require(path);
-    return;
-  }
+  if (dir === undefined || 'bun' in process.versions || 'deno' in process.versions) return require(path);
   const header = new Script('').createCachedData();
   const engine = header.toString('hex', ...VERSION_HASH) + header.toString('hex', ...FLAG_HASH);
   const file = join(dir, [basename(path, '.cjs'), isNode ? 'node' : 'command', crc32(path), uid, engine].join('-'));
   const source = readFileSync(path);
   const checksum = crc32(source);
   const cache = readCache(file, checksum);
-  const script = new Script(`(function (require, __filename) {${source.toString('latin1')}\n})`, {
+  const script = new Script(`(function (require, module, __filename) {${source.toString('latin1')}\n})`, {
     filename: path,
     ...(cache.data && { cachedData: cache.data }),
   });
@@ -116,7 +114,9 @@ export const runCached = (path: string, { use, isNode }: ProgramRun): void => {
     if (isNode) shared[SAVE] = save;
     else process.once('exit', (code) => code === 0 && save());
   }
-  script.runInThisContext()(require, path);
+  const module = { exports: {} };
+  script.runInThisContext()(require, module, path);
+  return module.exports;
 };
 
 /** Call when a node has started. Blocks for about a tenth of a second if the cache lacks this start. */

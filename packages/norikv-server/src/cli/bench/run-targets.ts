@@ -90,7 +90,7 @@ const countNodes = async (client: NoriClient): Promise<number> => {
 
 const offerTargets = async (nodes: number, options: TargetsOptions): Promise<TargetResult[]> => {
   const { plan, scale, threads, flags, onProgress } = options;
-  const script = new URL('bench-generator.cjs', import.meta.url);
+  const script = new URL('bench-generator.js', import.meta.url);
   const workers = Array.from({ length: threads }, () => new Worker(script, { workerData: flags }));
   // An inbox throws its thread's error.
   const inboxes = workers.map((worker) => on(worker, 'message'));

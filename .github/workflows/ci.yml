@@ -37,25 +37,25 @@ jobs:
       # Tests mount small file systems, create namespaces, listen on ::1, and wait until orphans have been reaped.
       options: --privileged --init --sysctl net.ipv6.conf.all.disable_ipv6=0
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
         with:
           # The protocol check and the upgrade tests read the released commits.
           fetch-depth: 0
           persist-credentials: false
       - name: Let root use the clone, which belongs to the runner's user
         run: git config --system --add safe.directory '*'
-      - uses: actions/setup-go@v6
+      - uses: actions/setup-go@v7
         with:
           go-version: "1.27"
           cache: false
-      - uses: actions/setup-java@v5
+      - uses: actions/setup-java@v6
         with:
           distribution: temurin
           java-version: "25"
       - uses: stCarolas/setup-maven@v5
         with:
           maven-version: 3.10.3
-      - uses: mamba-org/setup-micromamba@v2
+      - uses: mamba-org/setup-micromamba@v3
         with:
           init-shell: none
           generate-run-shell: false
@@ -72,28 +72,28 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 100
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
         with:
           # Upgrades build the released commit.
           fetch-depth: 0
           persist-credentials: false
-      - uses: actions/setup-node@v5
+      - uses: actions/setup-node@v7
         with:
-          node-version: "26"
+          node-version-file: .node-version
           package-manager-cache: false
-      - uses: actions/cache/restore@v4
+      - uses: actions/cache/restore@v6
         with:
           path: hunt-failures
           key: hunt-${{ github.run_id }}-${{ github.run_attempt }}
           restore-keys: hunt-
       - run: npm run hunt -- --minutes 60 --failures hunt-failures
       # A cache cannot change, so each run saves a new one.
-      - uses: actions/cache/save@v4
+      - uses: actions/cache/save@v6
         if: always()
         with:
           path: hunt-failures
           key: hunt-${{ github.run_id }}-${{ github.run_attempt }}
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         if: failure()
         with:
           name: hunt-failures
@@ -108,12 +108,12 @@ jobs:
     runs-on: ${{ matrix.os }}
     timeout-minutes: 30
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
-      - uses: actions/setup-node@v5
+      - uses: actions/setup-node@v7
         with:
-          node-version: "26"
+          node-version-file: .node-version
           # The cache would need pnpm, which the build installs later.
           package-manager-cache: false
       - run: node test/platforms/run.mjs

@@ -20,7 +20,7 @@ jobs:
       # npm exchanges the job's OIDC token for a short-lived one of the registry.
       id-token: write
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
       - name: Refuse changes that have no version yet
@@ -29,9 +29,9 @@ jobs:
             echo '::error::These changesets are unreleased. Follow docs/release.md first.'
             exit 1
           fi
-      - uses: actions/setup-node@v5
+      - uses: actions/setup-node@v7
         with:
-          node-version: "26"
+          node-version-file: .node-version
           check-latest: true
           # The cache would need pnpm, which the build installs later.
           package-manager-cache: false

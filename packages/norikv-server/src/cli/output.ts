@@ -12,7 +12,8 @@ import { shellWord } from './shell-syntax.js';
 export { expiryText } from '../domain/kv/expiry-text.js';
 
 /** `plain`, the default, is meant for shell scripts. */
-export type OutputFormat = 'plain' | 'json' | 'table';
+export type OutputFormat = (typeof OUTPUT_FORMATS)[number];
+export const OUTPUT_FORMATS = ['plain', 'json', 'table'] as const;
 
 let cleanUp: (() => Promise<void>) | undefined;
 let exiting: Promise<never> | undefined;

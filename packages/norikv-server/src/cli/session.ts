@@ -9,7 +9,7 @@ import { addressVariable, misspeltVariables, nonEmptyVariable } from '../config/
 import { displayKey } from '../domain/display-text.js';
 import { parseChoice, parseEndpoints, parseInteger, parsePath, parseScheme, parseStoreDir } from './arguments.js';
 import { usageFailure } from './failure.js';
-import { type OutputFormat, withExitCleanup } from './output.js';
+import { OUTPUT_FORMATS, type OutputFormat, withExitCleanup } from './output.js';
 import { shellWord } from './shell-syntax.js';
 import { dialerOfStore } from './store-dialer.js';
 
@@ -61,7 +61,7 @@ export const addSessionOptions = (program: Command): Command =>
     });
 
 export const outputFormatOf = (command: Command): OutputFormat =>
-  parseChoice('--output', command.optsWithGlobals<GlobalFlags>().output, ['plain', 'json', 'table']);
+  parseChoice('--output', command.optsWithGlobals<GlobalFlags>().output, OUTPUT_FORMATS);
 
 const variable = (name: string): string | undefined => {
   const value = nonEmptyVariable(process.env, name);

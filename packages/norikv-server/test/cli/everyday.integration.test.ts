@@ -31,6 +31,25 @@ test('bash completes commands and flags', () => {
   expect(spawnSync('bash', { input, encoding: 'utf8' }).stdout).toBe('scan\nadd\n--if-absent --if-version\n');
 });
 
+test("bash completes a flag's value as a choice, a file or nothing, and never takes it for a command", () => {
+  const complete = (line: string) =>
+    `COMP_WORDS=(${line}); COMP_CWORD=$((\${#COMP_WORDS[@]} - 1)); _norikv; echo "\${COMPREPLY[@]}"`;
+  const completions = {
+    'norikv -o j': 'json',
+    'norikv get --output = t': 'table',
+    'norikv get k --consistency li': 'linearizable',
+    'norikv start --tls pre': 'prefer',
+    'norikv completion f': 'fish',
+    'norikv --certs-dir c': '',
+    'norikv --timeout-ms c': 'no files\n',
+    'norikv --certs-dir user sc': 'scan',
+    'norikv --certs-dir = user sc': 'scan',
+  };
+  const script = [norikv(['completion', 'bash']).stdout, 'compopt() { [ "$*" = "+o default" ] && echo no files; }'];
+  const input = [...script, ...Object.keys(completions).map(complete)].join('\n');
+  expect(spawnSync('bash', { input, encoding: 'utf8' }).stdout).toBe(`${Object.values(completions).join('\n')}\n`);
+});
+
 test("another store's command names the equivalent", () => {
   expect(norikv(['set', 'a', '1'])).toMatchObject({ status: 2, stderr: expect.stringContaining('`norikv put`') });
 });

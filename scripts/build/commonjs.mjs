@@ -32,7 +32,7 @@ export async function writeCommonJs(dist, entries) {
       // Never called. Node requires the ES module, so file-tracing tools must see it as a dependency.
       footer: { js: entries.includes(file.slice(0, -3)) ? `void (() => require.resolve('./${file}'));` : '' },
       inject: GLOBALS,
-      define: { 'import.meta.url': 'moduleUrl' },
+      define: { 'import.meta.url': 'importMetaUrl' },
       plugins: [
         {
           name: 'every module stays a file',

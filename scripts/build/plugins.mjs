@@ -1,4 +1,4 @@
-// Plugins for esbuild that shorten the start of the client and the server.
+// Plugins for esbuild that shorten the start of a program.
 import { readFileSync } from 'node:fs';
 import { isBuiltin } from 'node:module';
 import { fileURLToPath } from 'node:url';
@@ -7,8 +7,7 @@ import { fileURLToPath } from 'node:url';
 const local = (path) => fileURLToPath(new URL(path, import.meta.url));
 
 /** The modules of Node.js that are costly to load, or have an export that is, as the `WebSocket` of node:http. */
-const COSTLY =
-  /^(child_process|crypto|dgram|dns|fs|http|http2|https|net|process|stream|tls|util|v8|worker_threads|zlib)\b/;
+const COSTLY = /^(child_process|crypto|dgram|dns|fs|http|http2|https|net|stream|tls|util|v8|worker_threads|zlib)\b/;
 
 /**
  * esbuild reads an import of a CommonJS module at each use, from an object with that module's prototype. Here the
@@ -36,7 +35,8 @@ export const lazyBuiltins = {
       const path = specifier.replace('node:', '');
       // In Node.js 26, a call of `toLegacyObject` before node:tls is loaded leaves that module without some exports.
       const isEarly = path === 'tls' && readFileSync(importer, 'utf8').includes('toLegacyObject');
-      if (kind === 'require-call' || isEarly) return { path, namespace: 'builtin' };
+      // Programs assign to `process`, so they need the object itself.
+      if (kind === 'require-call' || isEarly || path === 'process') return { path, namespace: 'builtin' };
       const isLazy = kind === 'import-statement' && COSTLY.test(path);
       return isLazy ? { path, namespace: 'lazy', sideEffects: false } : undefined;
     });

@@ -19,7 +19,7 @@ const linkedByLoader = {
   name: 'linked by the loader',
   setup({ initialOptions, onResolve }) {
     // The parentheses make V8 compile the function in its first pass.
-    initialOptions.banner = { js: 'module.exports = (function (require, module, moduleUrl) {' };
+    initialOptions.banner = { js: 'module.exports = (function (require, module, importMetaUrl) {' };
     initialOptions.footer = { js: '});' };
     initialOptions.inject = [];
     const LINKED = /^nori-(io)$|^norikv-(client)$|\/(startup-error)\.js$/;
@@ -84,7 +84,7 @@ export function buildPrograms(outdir, { hasChecks = false, only = Object.keys(PR
       // An `import('node:http')` would load the implementation of fetch.
       supported: { 'dynamic-import': false },
       inject: [join(root, 'scripts/build/commonjs-url.mjs')],
-      define: { 'globalThis.NORI_CHECKS': String(hasChecks), 'import.meta.url': 'moduleUrl' },
+      define: { 'globalThis.NORI_CHECKS': String(hasChecks), 'import.meta.url': 'importMetaUrl' },
       tsconfig: join(root, 'tsconfig.json'),
       plugins: [
         embedLz4,

@@ -25,8 +25,8 @@ export class LocalConnection implements NodeConnection {
     this.#options = options;
     this.receivedMs = options.clock.monotonic();
     let isReady = false;
-    const onView = (view: ClusterView): void => {
-      events.onView(view);
+    const onView = (view: object): void => {
+      events.onView(view as ClusterView);
       if (isReady) return;
       isReady = true;
       events.onReady({ headers: {}, openStream: (_, stream) => this.#openStream(stream) });

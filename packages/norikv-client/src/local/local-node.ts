@@ -2,7 +2,7 @@
 //
 // Both sides exchange the protocol's messages, so they share no buffer. They may come from two copies of this package,
 // so no class crosses this interface.
-import type { ClusterView, ErrorCodeName } from 'norikv-protocol';
+import type { ErrorCodeName } from 'norikv-protocol';
 import type { TimeHolds } from '../common/client-scope.js';
 
 /** An error of the node. */
@@ -34,9 +34,10 @@ export interface LocalNode {
   readonly isReady: () => boolean;
   /**
    * Reports the cluster map, and then each newer one. Returns the function that ends this.
+   * @param onView gets a `ClusterView`. That type would make the client's declarations need protobuf-es
    * @param onEnd the node has stopped, and its pipelines return no further results
    */
-  watchCluster(onView: (view: ClusterView) => void, onEnd: (error: LocalError) => void): () => void;
+  watchCluster(onView: (view: object) => void, onEnd: (error: LocalError) => void): () => void;
   /**
    * @param onMessage gets each result frame without its prefix, which is valid only during the call
    * @param renewsLocks its operations are served even while a lock holds the time back

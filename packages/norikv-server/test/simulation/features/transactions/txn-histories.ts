@@ -349,11 +349,15 @@ export class TxnHistories {
     return Math.max(freeAt, ...opening.map(({ returnAt }) => returnAt!));
   }
 
-  /** @throws Error that explains why a history has no serial order */
-  check(): void {
+  /**
+   * @param only default: all histories
+   * @throws Error that explains why a history has no serial order
+   */
+  check(only?: History): void {
+    const operations = this.#operations.filter(({ input }) => only === undefined || input.tag === only.tag);
     const toleranceMs = this.#sim.shared.clocks.ms + ROUNDING_MS;
     // An expiry is an operation too. It happens one TTL after its write, within the differences between the clocks.
-    const expiries = this.#operations.flatMap(({ input, output, callAt, returnAt }): Operation<Input, Output>[] => {
+    const expiries = operations.flatMap(({ input, output, callAt, returnAt }): Operation<Input, Output>[] => {
       if (!('txn' in input) || output === FAILED) return [];
       if (isRead(input, output)) return [];
       const expiring = input.txn.writes?.filter(({ ttlMs }) => ttlMs) ?? [];
@@ -370,7 +374,7 @@ export class TxnHistories {
         };
       });
     });
-    const verdict = checkLinearizability(TXN_MODEL, [...this.#operations, ...expiries]);
+    const verdict = checkLinearizability(TXN_MODEL, [...operations, ...expiries]);
     if (verdict.result === 'not-linearizable') throw new Error(`Not strictly serializable: ${verdict.violation.text}`);
     if (verdict.result === 'undecided') throw new Error(`The history of ${verdict.partition} could not be checked`);
   }

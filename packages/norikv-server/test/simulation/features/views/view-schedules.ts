@@ -411,7 +411,7 @@ const viewsScheduled = async (sim: Simulation, rng: Rng): Promise<void> => {
     sim.log(`${stage.history.prefix} ${name}`);
     await schedule(stage, stage.history.keys);
     await stage.transact(({ reader }) => reader.get(...stage.history.keys));
-    sim.transactions!.histories.check();
+    sim.transactions!.histories.check(stage.history);
     sim.count('schedule completed');
   }
   sim.resumeCallers();

@@ -85,6 +85,10 @@ const restoreMemberAgain = async (sim: Simulation, rng: Rng, restore: Restore): 
   if (wiped!.failure!.code !== 'DATA_OUTDATED') throw wiped!.failure;
   wiped!.swapDisk(original);
   await wiped!.start();
+  // The late member has met only the second log. It rightly refuses the first until the meta group has told it which
+  // one is registered, so the cluster cannot spare a third node before that.
+  const isKnown = (): boolean => late!.parts?.cluster.meta.state.awaitsFirstStart(wiped!.nodeId) === false;
+  await sim.eventually(SETTLING_MS, () => (isKnown() ? undefined : `${late!.nodeId} learns of no registration`));
   sim.count('second copy refused');
   return written;
 };

@@ -1,13 +1,14 @@
 // Builds each package with tsup, and assembles the package `norikv` from them. turbo runs the builds, and takes
 // unchanged packages from its cache. `npm start`, `npm run pack` and an installation from git install no development
-// tools, so without turbo this runs the same builds one after another. It needs no POSIX shell.
+// tools, so without turbo this runs the same builds itself. It needs no POSIX shell.
 //
 //   node scripts/build/build.mjs [PACKAGE…]    default: all, and `norikv`
 //   … --no-declarations    declarations take most of a build's time, and only packing needs them
 //   … --runtime-only       also leaves out the CommonJS copies, unless turbo may have them in its cache
 //   … --if-changed         does nothing if the last build had the same sources and left out no more
-import { spawnSync } from 'node:child_process';
+import { spawn, spawnSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
+import { once } from 'node:events';
 import { existsSync, mkdirSync, openSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { parseArgs } from 'node:util';
 import { PACKAGES, root } from '../release/packages.mjs';
@@ -44,23 +45,28 @@ function isBuilt(sources, level) {
   return hasFiles && builtSources === sources && LEVELS.indexOf(builtLevel) >= LEVELS.indexOf(level);
 }
 
-/** @type {(output: string) => never} */
-function fail(output) {
-  console.error(`${output}norikv: the build failed, see above.`);
+/** @returns {number} */
+function openLog() {
+  mkdirSync('.reports', { recursive: true });
+  return openSync(LOG, 'w');
+}
+
+/** @returns {never} */
+function fail() {
+  console.error(`${readFileSync(LOG, 'utf8')}norikv: the build failed, see above.`);
   process.exit(1);
 }
 
 /** @param {readonly string[]} names */
 function buildWithTurbo(names) {
-  mkdirSync('.reports', { recursive: true });
   rmSync(TURBO_SUMMARIES, { recursive: true, force: true });
-  const log = openSync(LOG, 'w');
+  const log = openLog();
   const args = ['run', 'build', '--output-logs=errors-only', '--ui=stream', '--summarize'];
   const { status } = spawnSync(process.execPath, [TURBO, ...args, ...names.map((name) => `--filter=${name}`)], {
     env: { ...process.env, TURBO_TELEMETRY_DISABLED: '1', DO_NOT_TRACK: '1' },
     stdio: ['inherit', log, log],
   });
-  if (status !== 0) fail(readFileSync(LOG, 'utf8'));
+  if (status !== 0) fail();
   // When turbo restores a build from its cache, it leaves the files of other builds in place.
   const { tasks } = JSON.parse(readFileSync(`${TURBO_SUMMARIES}/${readdirSync(TURBO_SUMMARIES)[0]}`, 'utf8'));
   for (const { directory, expandedOutputs } of tasks) {
@@ -71,14 +77,14 @@ function buildWithTurbo(names) {
 }
 
 /** @param {readonly string[]} names */
-async function buildInTurn(names) {
-  const { build } = await import('tsup');
-  for (const name of names.length > 0 ? names : COMPONENTS) {
-    process.chdir(PACKAGES.get(name).folder);
-    // esbuild has already printed its errors, with their places in the source.
-    await build({ silent: true }).catch((error) => fail(error.errors ? '' : `${error.stack}\n`));
-    process.chdir(root);
-  }
+async function buildWithoutTurbo(names) {
+  const log = openLog();
+  // The server takes longer than all others together.
+  const shares = Object.values(Object.groupBy(names, (name) => String(name === 'norikv-server')));
+  const exits = shares.map((share) =>
+    once(spawn(process.execPath, ['scripts/build/tsup-each.mjs', ...share], { stdio: ['ignore', log, log] }), 'exit'),
+  );
+  if ((await Promise.all(exits)).some(([code]) => code !== 0)) fail();
 }
 
 const flag = { type: 'boolean' };
@@ -96,12 +102,14 @@ if (!values['if-changed'] || !isBuilt(sources, level)) {
   // The marker is written last, so that an interrupted build is repeated.
   rmSync(MARKER, { force: true });
   process.env.NORI_BUILD = level;
+  // esbuild is a Go program. With fewer garbage collections, it needs a quarter less time.
+  process.env.GOGC ??= '400';
   if (isComplete) {
     const entries = entriesOfNorikv().filter(({ component }) => names.length === 0 || names.includes(component));
     (await import('./declare.mjs')).declare(entries.map(({ source }) => source));
   }
   if (hasTurbo) buildWithTurbo(names);
-  else await buildInTurn(names);
+  else await buildWithoutTurbo(names.length > 0 ? names : COMPONENTS);
   if (names.length === 0) {
     assemble();
     mkdirSync('.turbo', { recursive: true });

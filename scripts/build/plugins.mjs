@@ -1,11 +1,12 @@
 // Plugins for esbuild that shorten the start of a program.
 import { readFileSync } from 'node:fs';
-import { isBuiltin } from 'node:module';
+import { builtinModules } from 'node:module';
 import { fileURLToPath } from 'node:url';
 
 /** @type {(path: string) => string} */
 const local = (path) => fileURLToPath(new URL(path, import.meta.url));
 
+const BUILTIN = new RegExp(`^(node:)?(${builtinModules.join('|')})$`);
 /** The modules of Node.js that are costly to load, or have an export that is, as the `WebSocket` of node:http. */
 const COSTLY = /^(child_process|crypto|dgram|dns|fs|http|http2|https|net|stream|tls|util|v8|worker_threads|zlib)\b/;
 
@@ -30,8 +31,7 @@ const loaded = (name) => `require('./builtin-module.ts').builtinModule('node:${n
 export const lazyBuiltins = {
   name: 'lazy modules of Node.js',
   setup({ onResolve, onLoad }) {
-    onResolve({ filter: /^[a-z]/ }, ({ kind, path: specifier, importer }) => {
-      if (!isBuiltin(specifier)) return undefined;
+    onResolve({ filter: BUILTIN }, ({ kind, path: specifier, importer }) => {
       const path = specifier.replace('node:', '');
       // In Node.js 26, a call of `toLegacyObject` before node:tls is loaded leaves that module without some exports.
       const isEarly = path === 'tls' && readFileSync(importer, 'utf8').includes('toLegacyObject');

@@ -42,33 +42,42 @@ export const embeddedLoader = {
   },
 };
 
-/** By the name of the built file. A client serves no RPC, so its Connect can do without `fetch`. */
-const PROGRAMS = {
-  launch: { source: 'src/cli/launch.ts' },
-  cli: { source: 'src/cli/main.ts' },
-  'cli-keys': { source: 'src/cli/keys-main.ts', isClient: true },
-  'cli-tools': { source: 'src/cli/tools-main.ts', isClient: true },
-  'test-node': { source: 'src/testing/node-launch.ts' },
-  'test-node-thread': { source: 'src/testing/node-thread.ts' },
-  'test-certificates': { source: 'src/testing/certificates-thread.ts' },
-  'embedded-node': { source: 'src/embedded/open-store.ts', isLinked: true },
-  // nori-lsm looks for it beside the program.
-  'lsm-worker': { source: '../nori-lsm/src/lsm-worker.ts' },
-};
+/** The sources by the name of the built file. The programs of a group are built together, which parses each file once. */
+const GROUPS = [
+  {
+    plugins: [],
+    sources: {
+      launch: 'src/cli/launch.ts',
+      cli: 'src/cli/main.ts',
+      'test-node': 'src/testing/node-launch.ts',
+      'test-node-thread': 'src/testing/node-thread.ts',
+      'test-certificates': 'src/testing/certificates-thread.ts',
+      // nori-lsm looks for it beside the program.
+      'lsm-worker': '../nori-lsm/src/lsm-worker.ts',
+    },
+  },
+  // A client serves no RPC, so its Connect can do without `fetch`.
+  {
+    plugins: [connectWithoutFetch],
+    sources: { 'cli-keys': 'src/cli/keys-main.ts', 'cli-tools': 'src/cli/tools-main.ts' },
+  },
+  { plugins: [linkedByLoader], sources: { 'embedded-node': 'src/embedded/open-store.ts' } },
+];
 
 /**
  * @param {string} outdir
  * @param {{ hasChecks?: boolean, only?: readonly string[] }} options `hasChecks` keeps all assertions
  * @returns {Promise<import('esbuild').Metafile[]>} with paths relative to the server's package
  */
-export function buildPrograms(outdir, { hasChecks = false, only = Object.keys(PROGRAMS) } = {}) {
+export function buildPrograms(outdir, { hasChecks = false, only } = {}) {
   mkdirSync(outdir, { recursive: true });
-  /** @type {(name: string) => Promise<import('esbuild').Metafile>} */
-  const buildProgram = async (name) => {
-    const { source, isClient, isLinked } = PROGRAMS[name];
+  /** @type {(group: (typeof GROUPS)[number]) => Promise<import('esbuild').Metafile>} */
+  const buildGroup = async ({ sources, plugins }) => {
     const { outputFiles, metafile } = await build({
       absWorkingDir: server,
-      entryPoints: [source],
+      entryPoints: Object.fromEntries(Object.entries(sources).filter(([name]) => only?.includes(name) ?? true)),
+      outdir,
+      outExtension: { '.js': '.cjs' },
       format: 'cjs',
       platform: 'node',
       target: 'node26',
@@ -86,15 +95,10 @@ export function buildPrograms(outdir, { hasChecks = false, only = Object.keys(PR
       inject: [join(root, 'scripts/build/commonjs-url.mjs')],
       define: { 'globalThis.NORI_CHECKS': String(hasChecks), 'import.meta.url': 'importMetaUrl' },
       tsconfig: join(root, 'tsconfig.json'),
-      plugins: [
-        embedLz4,
-        lazyBuiltins,
-        ...(isClient ? [connectWithoutFetch] : []),
-        ...(isLinked ? [linkedByLoader] : []),
-      ],
+      plugins: [embedLz4, lazyBuiltins, ...plugins],
     });
-    writeFileSync(join(outdir, `${name}.cjs`), asAscii(outputFiles[0].text));
+    for (const { path, text } of outputFiles) writeFileSync(path, asAscii(text));
     return metafile;
   };
-  return Promise.all(only.map(buildProgram));
+  return Promise.all(GROUPS.map(buildGroup));
 }

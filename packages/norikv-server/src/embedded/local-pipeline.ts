@@ -4,11 +4,11 @@ import { MessageBuffers } from '../adapters/rpc/message-buffers.js';
 import { OperationFrameDecoder } from '../adapters/rpc/operation-frame-decoder.js';
 import { OperationRunner, type RunnerContext } from '../adapters/rpc/operation-runner.js';
 import type { ResultColumns } from '../adapters/rpc/result-columns.js';
+import { inMicrotask } from '../core/time/waiting.js';
 import type { StoreClock } from './store-clock.js';
 
 /** A read can complete without I/O, so a loop of reads would starve the program's timers and sockets. */
 const TURN_MS = 2;
-const SETTLED = Promise.resolve();
 
 const decoder = new OperationFrameDecoder();
 const buffers = new MessageBuffers();
@@ -50,14 +50,14 @@ export class LocalPipeline {
   }
 
   write(message: Uint8Array): void {
-    if (this.#frames.push(message) === 1) void SETTLED.then(this.#read);
+    if (this.#frames.push(message) === 1) inMicrotask(this.#read);
   }
 
   close(): void {
     if (this.#isClosed) return;
     this.#isClosed = true;
     // The client may close while the runner delivers a result.
-    void SETTLED.then(() => {
+    inMicrotask(() => {
       this.#runner.close();
       this.#context.account.close();
     });

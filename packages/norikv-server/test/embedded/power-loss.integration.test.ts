@@ -1,7 +1,7 @@
 // Cuts the power and kills the process before the operations on the disk, from the first open to the second close.
 import { generateEncryptionKey, Keyring } from 'nori-io';
 import { MemoryFileSystem } from 'nori-io/memory';
-import { IS_LONG, Rng } from 'nori-testkit';
+import { eventually, IS_LONG, Rng } from 'nori-testkit';
 import { expect, test } from 'vitest';
 import { openInMemory } from './memory-store.js';
 
@@ -35,4 +35,16 @@ test.each([
     expect(a).toBe(b);
     expect([crash.acknowledged, crash.acknowledged + 1]).toContain(a - 1);
   }
+});
+
+test('a store on a full disk serves reads, refuses writes, and continues when there is room', async () => {
+  const fs = new MemoryFileSystem({ capacityBytes: 512 * 1024 });
+  const value = new Uint8Array(1_000_000);
+  await using db = await openInMemory({ fs });
+  await db.put('small', '1');
+  await expect(db.put('large', value, { timeoutMs: 300 })).rejects.toMatchObject({ code: 'OUTCOME_UNKNOWN' });
+  await expect(db.put('key', value)).rejects.toMatchObject({ code: 'RESOURCE_EXHAUSTED' });
+  expect(await db.getString('small')).toBe('1');
+  fs.capacityBytes *= 100;
+  await eventually(() => db.put('key', value));
 });

@@ -43,6 +43,22 @@ test('a program that does not close its store exits silently, after its calls an
   expect(await db.getString('last')).toBe('not awaited');
 });
 
+test('a store works while fake timers have replaced all that Jest does', async () => {
+  const { stdout } = await run(`
+    import { writeSync } from 'node:fs';
+    const fake = Object.assign(() => {}, { clock: { _nextTick: process.nextTick } });
+    process.nextTick = queueMicrotask = setTimeout = setInterval = setImmediate = fake;
+    const db = await openStore('data');
+    const add = async () => {
+      await using lock = await db.lock('lock');
+      await db.transact(async (tx) => tx.put('text', ((await tx.getString('text')) ?? '') + '.'));
+    };
+    await Promise.all([add(), add()]);
+    writeSync(1, await db.getString('text'));
+    await db.close();`);
+  expect(stdout).toBe('..');
+});
+
 test('a killed program has lost no acknowledged write', async () => {
   const killed = await run(`
     import { writeSync } from 'node:fs';

@@ -1,4 +1,5 @@
 import type { Clock } from 'nori-io';
+import { nextTick } from 'nori-observe/time';
 import {
   type AtomicKind,
   encodeTxnResponse,
@@ -14,6 +15,7 @@ import { type Account, SMALL_RESULT_BYTES } from '../../core/admission/account.j
 import { AdmittedGet, endGet } from '../../core/admission/admitted-get.js';
 import { admitScan, admitTxn, isWaiter, operationsOf } from '../../core/admission/admitted-reads.js';
 import { scanOrList } from '../../core/scan/listing.js';
+import { inMicrotask } from '../../core/time/waiting.js';
 import type { Holder } from '../../domain/holders.js';
 import { type BatchWrite, batchNeedsTxn } from '../../domain/kv/batch-txn.js';
 import { isLongPoll } from '../../domain/kv/txn.js';
@@ -321,7 +323,7 @@ export class OperationRunner implements ResultSink {
   #scheduleFlush(): void {
     if (this.#turnScheduled) return;
     this.#turnScheduled = true;
-    queueMicrotask(() => process.nextTick(this.#onTurn));
+    inMicrotask(() => nextTick(this.#onTurn));
   }
 
   #scheduleTurn(): void {

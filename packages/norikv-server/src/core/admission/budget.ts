@@ -2,6 +2,7 @@ import { mustAscend } from 'nori-observe/invariants';
 import type { Holder, Holdings, Tally } from '../../domain/holders.js';
 import { WITH_RESERVE } from '../../domain/memory-limits.js';
 import type { NodeError } from '../../domain/node-error.js';
+import { inMicrotask } from '../time/waiting.js';
 
 /** Waits for room in a budget. Exactly one of its methods is called. */
 export interface Claim {
@@ -67,7 +68,7 @@ export class Budget {
   wake(): void {
     if (this.#isWakeDue || this.waiting.size === 0) return;
     this.#isWakeDue = true;
-    queueMicrotask(() => {
+    inMicrotask(() => {
       this.#isWakeDue = false;
       // A share that has had its turn moves to the end, where this loop meets it again.
       for (const share of this.waiting) share.takeTurn();

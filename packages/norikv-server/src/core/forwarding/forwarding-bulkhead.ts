@@ -5,6 +5,7 @@ import { LIGHT, type MemoryLimits } from '../../domain/memory-limits.js';
 import type { NodeError } from '../../domain/node-error.js';
 import { ELECTION_TIMEOUT_MS } from '../../domain/timing.js';
 import type { Refusals } from '../admission/refusals.js';
+import { inMicrotask } from '../time/waiting.js';
 
 /** A group is stalled once requests have queued for so many ticks without its leader serving one. */
 const STALLED_TICKS = 4;
@@ -179,7 +180,7 @@ export class ForwardingBulkhead {
   #wake(): void {
     if (this.#isWakeDue || this.#lanes.size === 0) return;
     this.#isWakeDue = true;
-    queueMicrotask(() => {
+    inMicrotask(() => {
       this.#isWakeDue = false;
       // A lane that has had its turn moves to the end, where this loop meets it again.
       for (const [name, lane] of this.#lanes) this.#takeTurn(name, lane);

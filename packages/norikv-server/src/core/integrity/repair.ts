@@ -5,7 +5,7 @@ import type { RepairStatus } from '../../ports/integrity.js';
 import type { ReplicatedLog } from '../../ports/replicated-log.js';
 import type { TableDamage } from '../../ports/storage-integrity.js';
 import type { Damage } from '../store/replica-damage.js';
-import { within } from '../time/waiting.js';
+import { inMicrotask, within } from '../time/waiting.js';
 import { RepairJob, type RepairJobDependencies } from './repair-job.js';
 import { RepairReporter, type RepairReporterDependencies } from './repair-reporter.js';
 import { RepairSlots } from './repair-slots.js';
@@ -152,7 +152,7 @@ export class ReplicaRepair {
     }
     this.#deps.reporter.sample(this.status().damaged);
     // The storage may be calling from within a read or an apply, and Raft must not be reentered.
-    queueMicrotask(() => this.#updateLeadership());
+    inMicrotask(() => this.#updateLeadership());
   }
 
   #begin(group: GroupId, replicaId: number, file: string | undefined, cause: string): RepairJob {

@@ -53,3 +53,8 @@ export const sleepUnref = (clock: Clock, durationMs: number): Promise<void> =>
 /** How long to wait for an exchange that last took `lastMs`. It is `minMs` unless the link is long. */
 export const patienceMs = (lastMs: number, minMs: number, maxMs: number): number =>
   Math.ceil(Math.min(Math.max(2 * lastMs, minMs), maxMs));
+
+const SETTLED = Promise.resolve();
+
+/** Like `queueMicrotask`, which the fake timers of a program with an embedded node may have replaced. */
+export const inMicrotask = (fn: () => void): void => void SETTLED.then(fn);

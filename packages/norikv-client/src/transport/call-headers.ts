@@ -1,6 +1,6 @@
 /**
  * The part of the standard `Headers` that Connect uses for a gRPC call. The build substitutes it there
- * (scripts/build/dependencies.mjs), because the first use of the global class loads all of `fetch`, a sixth of a cold
+ * (scripts/build/plugins.mjs), because the first use of the global class loads all of `fetch`, a sixth of a cold
  * start. It validates nothing: node:http2 checks the headers that it sends and receives.
  */
 export class CallHeaders {

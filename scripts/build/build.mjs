@@ -4,7 +4,7 @@
 //
 //   node scripts/build/build.mjs [PACKAGE…]    default: all, and `norikv`
 //   … --no-declarations    declarations take most of a build's time, and only packing needs them
-//   … --runtime-only       also leaves out the CommonJS copies, unless turbo may have them in its cache
+//   … --runtime-only       without turbo, also leaves out the CommonJS copies, and of the server all but the command
 //   … --if-changed         does nothing if the last build had the same sources and left out no more
 import { spawn, spawnSync } from 'node:child_process';
 import { createHash } from 'node:crypto';

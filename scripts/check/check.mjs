@@ -55,7 +55,8 @@ async function checkPackage(name) {
   );
   const results = await Promise.all([
     run('publint', ['run', tarball, '--strict']),
-    run('attw', [tarball, '--profile', 'node16', '--no-emoji', '--no-color']),
+    // `startNode` has no CommonJS copy, and Node.js can require an ES module.
+    run('attw', [tarball, '--profile', 'node16', '--ignore-rules', 'cjs-resolves-to-esm', '--no-emoji', '--no-color']),
     findInvariants(tarball),
   ]);
   const failed = results.filter(({ code }) => code !== 0);

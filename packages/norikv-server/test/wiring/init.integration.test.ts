@@ -32,6 +32,8 @@ test('nodes that restart on empty volumes wait, and name the command and the vol
   await cluster.bootstrap();
   for (const id of IDS) cluster.nodes[id]!.kill();
   const nodes = await start(IDS);
+  // A node that joins a running cluster looks for it for a moment too.
+  expect(nodes.flatMap(({ service }) => service.status().problems)).toEqual([]);
   await expectWaiting(nodes);
   const advice = expect.stringMatching(/`norikv init`.*unmounted/);
   for (const { service, logs } of nodes) {

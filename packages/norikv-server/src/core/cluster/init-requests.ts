@@ -21,6 +21,7 @@ interface OpenRequest {
 export interface ClusterWait {
   readonly why: string;
   readonly sinceMs: number;
+  readonly monotonicMs: number;
 }
 
 const exists = (evidence: string): NodeError =>
@@ -80,7 +81,7 @@ export class InitRequests {
   }
 
   waitFor(why: string): void {
-    this.#wait = { why, sinceMs: this.#wait?.sinceMs ?? this.#clock.now() };
+    this.#wait = { sinceMs: this.#clock.now(), monotonicMs: this.#clock.monotonic(), ...this.#wait, why };
   }
 
   /** All initial members respond, and none has a cluster. */

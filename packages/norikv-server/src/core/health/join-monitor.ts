@@ -4,6 +4,7 @@ import type { LastingFinding } from '../../ports/health.js';
 import type { Logger } from '../../ports/logger.js';
 import type { InitRequests } from '../cluster/init-requests.js';
 import { textOf } from './reports/problem-texts.js';
+import { PENDING_MS } from './state/assess.js';
 
 const STUCK_MS = 30_000;
 
@@ -35,7 +36,8 @@ export class JoinMonitor {
 
   get findings(): LastingFinding[] {
     const { wait } = this.#deps.init;
-    return wait === undefined
+    // Every new node looks for its cluster for a moment.
+    return wait === undefined || this.#deps.clock.monotonic() - wait.monotonicMs < PENDING_MS
       ? this.#stuck
       : [{ kind: 'noCluster', detail: wait.why, sinceMs: wait.sinceMs }, ...this.#stuck];
   }

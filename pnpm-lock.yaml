@@ -142,6 +142,12 @@ importers:
         specifier: workspace:*
         version: link:../packages/norikv-server
 
+  clients/go: {}
+
+  clients/java: {}
+
+  clients/python: {}
+
   packages/nori-io:
     devDependencies:
       lz4-wasm-nodejs:

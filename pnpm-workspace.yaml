@@ -2,6 +2,8 @@ packages:
   - packages/*
   - bench
   - tools
+  # Changesets writes the changelogs of these SDKs too.
+  - clients/*
 # The dependencies of tools/ are used throughout the repository.
 publicHoistPattern:
   - "@arethetypeswrong/cli"

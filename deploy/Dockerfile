@@ -3,6 +3,9 @@
 #   npm run pack
 #   docker build --file deploy/Dockerfile --tag norikv .
 FROM node:26-slim
+LABEL org.opencontainers.image.title="NoriKV" \
+  org.opencontainers.image.description="A sharded, Raft-replicated key-value store" \
+  org.opencontainers.image.licenses="MIT"
 
 # What npm installs. The default is the archive of the version in package.json, because older ones may lie beside it.
 ARG PACKAGE

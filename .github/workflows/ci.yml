@@ -22,11 +22,30 @@ concurrency:
   cancel-in-progress: ${{ github.event_name == 'pull_request' }}
 
 jobs:
+  # The arguments of .ci/run. The release run has one job for each subsystem.
+  suites:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 5
+    outputs:
+      all: ${{ steps.list.outputs.all }}
+    steps:
+      - uses: actions/checkout@v7
+        with:
+          persist-credentials: false
+          sparse-checkout: scripts/test
+      - id: list
+        run: |
+          node --input-type=module >>"$GITHUB_OUTPUT" <<'END'
+          import { SUBSYSTEMS } from './scripts/test/subsystems.mjs';
+          console.log('all=' + JSON.stringify(['', 'soak', ...Object.keys(SUBSYSTEMS).map((name) => 'release ' + name)]));
+          END
+
   test:
+    needs: suites
     strategy:
       fail-fast: false
       matrix:
-        suite: ${{ fromJSON((github.event_name == 'schedule' || inputs.release) && '["", "release", "soak"]' || '[""]') }}
+        suite: ${{ fromJSON((github.event_name == 'schedule' || inputs.release) && needs.suites.outputs.all || '[""]') }}
     # Pull requests keep the name that branch protection knows.
     name: ${{ matrix.suite || 'test' }}
     runs-on: ubuntu-24.04
@@ -65,6 +84,22 @@ jobs:
           sh scripts/test/etcd-testdata.sh "$RUNNER_TEMP/etcd-raft-testdata"
           echo "NORI_ETCD_TESTDATA=$RUNNER_TEMP/etcd-raft-testdata" >>"$GITHUB_ENV"
       - run: .ci/run ${{ matrix.suite }}
+
+  # The part of the release run that belongs to no subsystem.
+  archives:
+    if: github.event_name == 'schedule' || inputs.release
+    runs-on: ubuntu-24.04
+    timeout-minutes: 30
+    steps:
+      - uses: actions/checkout@v7
+        with:
+          persist-credentials: false
+      - uses: actions/setup-node@v7
+        with:
+          node-version-file: .node-version
+          package-manager-cache: false
+      - run: npm run build
+      - run: npm run check -- package
 
   # Fresh seeds of the simulations. Each night replays the failures of the nights before.
   hunt:

@@ -164,4 +164,39 @@
       </plugin>
     </plugins>
   </build>
+
+  <profiles>
+    <!-- What Maven Central requires. scripts/release/sdks.sh uses it. -->
+    <profile>
+      <id>release</id>
+      <build>
+        <resources>
+          <resource>
+            <directory>${project.basedir}/../..</directory>
+            <includes><include>LICENSE</include></includes>
+            <targetPath>META-INF</targetPath>
+          </resource>
+        </resources>
+        <plugins>
+          <plugin>
+            <artifactId>maven-source-plugin</artifactId>
+            <version>3.4.0</version>
+            <executions><execution><goals><goal>jar-no-fork</goal></goals></execution></executions>
+          </plugin>
+          <plugin>
+            <artifactId>maven-javadoc-plugin</artifactId>
+            <executions><execution><goals><goal>jar</goal></goals></execution></executions>
+          </plugin>
+          <plugin>
+            <artifactId>maven-gpg-plugin</artifactId>
+            <version>3.2.8</version>
+            <configuration><signer>bc</signer><bestPractices>true</bestPractices></configuration>
+            <executions><execution><goals><goal>sign</goal></goals></execution></executions>
+          </plugin>
+          <plugin><artifactId>maven-install-plugin</artifactId><version>3.2.0</version></plugin>
+          <plugin><artifactId>maven-deploy-plugin</artifactId><version>3.2.0</version></plugin>
+        </plugins>
+      </build>
+    </profile>
+  </profiles>
 </project>

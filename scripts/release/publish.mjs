@@ -5,7 +5,7 @@
 // Changesets never publishes the root of a workspace, which is `norikv`. So it runs in a temporary workspace that has
 // all packages as members. The registry has no default, because changesets ignores the one in .npmrc.
 import { spawnSync } from 'node:child_process';
-import { cpSync, existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { PACKAGES, root } from './packages.mjs';
@@ -39,7 +39,9 @@ writeFileSync(
 );
 // Without a lock file, changesets finds no member, and succeeds without publishing.
 writeFileSync(join(cwd, 'package-lock.json'), '{}');
-cpSync(join(root, '.changeset/config.json'), join(cwd, '.changeset/config.json'));
+// The repository's own configuration names private packages, which this workspace lacks.
+mkdirSync(join(cwd, '.changeset'));
+writeFileSync(join(cwd, '.changeset/config.json'), JSON.stringify({ access: 'public' }));
 
 const changeset = [join(root, 'node_modules/@changesets/cli/bin.js'), 'publish', '--no-git-tag'];
 // npm reads the variable in either case.

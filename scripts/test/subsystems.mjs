@@ -51,6 +51,7 @@ export const SUBSYSTEMS = {
     'test/packaging/install.',
     'test/packaging/pack.',
     'test/packaging/publish.',
+    'sdk-artifacts',
     'first-start',
     'surroundings',
     'traced',

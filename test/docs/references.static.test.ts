@@ -4,7 +4,7 @@ import { describe, expect, test } from 'vitest';
 import { filesBelow, readText } from '../support/workspace.js';
 
 const files = filesBelow('.');
-const documents = files.filter((path) => path.endsWith('.md') && !path.endsWith('CHANGELOG.md'));
+const documents = files.filter((path) => path.endsWith('.md') && !/CHANGELOG\.md$|^\.changeset\//.test(path));
 const sources = files.filter((path) =>
   /\.(ts|mjs|js|sh|proto|json|yaml|yml|service|grit|py|go|java)$|Dockerfile$|^\.ci\/run$/.test(path),
 );

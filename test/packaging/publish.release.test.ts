@@ -52,7 +52,7 @@ const startRegistry = async (dir: string): Promise<string> => {
 };
 
 const publish = () => {
-  const { steps } = parse(readText('.github/workflows/publish.yml')).jobs.publish;
+  const { steps } = parse(readText('.github/workflows/publish.yml')).jobs.npm;
   const github = { GITHUB_SERVER_URL: 'https://git.example', GITHUB_REPOSITORY: 'owner/name', GITHUB_SHA: 'abc' };
   return run('sh', ['-euc', `exec ${steps.at(-1).run}`], { cwd: root, env: { ...env, ...github }, maxBuffer: 1 << 26 });
 };

@@ -4,11 +4,12 @@ import { parse } from 'yaml';
 import { filesBelow, readText } from '../support/workspace.js';
 
 test('the publish workflow authenticates with OIDC as docs/release.md registers it, and has no token', () => {
-  const text = readText('.github/workflows/publish.yml');
-  const { permissions, environment, 'runs-on': runner } = parse(text).jobs.publish;
+  const { npm, python } = parse(readText('.github/workflows/publish.yml')).jobs;
+  const { permissions, environment, 'runs-on': runner } = npm;
   expect(permissions).toEqual({ contents: 'read', 'id-token': 'write' });
   expect(runner).toMatch(/^ubuntu-/);
-  expect(text).not.toMatch(/secrets\.|NODE_AUTH_TOKEN/);
+  expect(python.permissions).toEqual(permissions);
+  expect(JSON.stringify([npm, python])).not.toMatch(/secrets\.|NODE_AUTH_TOKEN/);
   expect(readText('docs/release.md')).toContain(`--file publish.yml --environment ${environment} --allow-publish`);
 });
 

@@ -8,9 +8,10 @@ const paths = testFiles().map(({ path }) => path);
 const select = (...words: string[]) => selectFiles(words, paths, SUITES.release.subsystemTiers);
 const NAMES = Object.keys(SUBSYSTEMS);
 
-test('every release file belongs to a subsystem of scripts/test/subsystems.mjs', () => {
+// The workflow runs the release tests as one job for each subsystem.
+test('every file of the release run belongs to a subsystem of scripts/test/subsystems.mjs', () => {
   const selected = select(...NAMES);
-  expect(paths.filter((path) => path.endsWith('.release.test.ts') && !selected.includes(path))).toEqual([]);
+  expect(paths.filter((path) => /\.(e2e|sdks|release)\.test\.ts$/.test(path) && !selected.includes(path))).toEqual([]);
 });
 
 test.each(NAMES)('every entry of %s names a file, and test/README.md names the subsystem', (name) => {

@@ -127,6 +127,8 @@ class OwnLock implements DirectoryLock {
   readonly #socket: ListeningSocket | undefined;
   readonly #held: HeldFile | undefined;
   readonly #heartbeat: Heartbeat | undefined;
+  /** On Linux, it leads to the directory even after a move. */
+  readonly #directoryFd: number | undefined;
   #released = false;
 
   private constructor(path: string, { nonce, inode }: LockRecord, { socket, held, heartbeat }: LivenessSignals) {
@@ -137,6 +139,7 @@ class OwnLock implements DirectoryLock {
     this.#socket = socket;
     this.#held = held;
     this.#heartbeat = heartbeat;
+    this.#directoryFd = socket && fs.openSync(dirname(path), 'r');
   }
 
   /** Starts the liveness signals and writes the temporary record. */
@@ -223,14 +226,22 @@ class OwnLock implements DirectoryLock {
     if (this.#released) return;
     this.#released = true;
     await this.watch.stop();
+    const fd = this.#directoryFd;
+    // A record that stayed in a moved directory would name a live process.
+    const paths = fd === undefined ? [this.#path] : [this.#path, `/proc/self/fd/${fd}/${basename(this.#path)}`];
     try {
-      const current = await readLock(this.#path);
-      const isOwn = current?.record ? current.record.nonce === this.#nonce : current?.inode === this.#inode;
-      if (isOwn) await removeIfExists(this.#path);
+      for (const path of paths) {
+        const current = await readLock(path);
+        const isOwn = current?.record ? current.record.nonce === this.#nonce : current?.inode === this.#inode;
+        if (!isOwn) continue;
+        await removeIfExists(path);
+        break;
+      }
     } catch (error) {
       // A record that stays is stale once its held file is closed.
       if (!(this.#held && stayedBusy(error))) throw fromNodeError(error, 'unlock', this.#path);
     } finally {
+      if (fd !== undefined) fs.closeSync(fd);
       await this.#heartbeat?.stop();
       await this.#held?.close();
       if (this.#socket !== undefined) {

@@ -67,8 +67,13 @@ export class Subsystems {
     return Object.assign({}, ...this.#started.map((subsystem) => subsystem[hook]?.()));
   }
 
-  /** A failed start ignores errors, because its caller reports that of the start. */
-  async close(stop: Stop): Promise<void> {
+  /**
+   * A failed start ignores errors, because its caller reports that of the start. A graceful stop throws its first error,
+   * but closes the rest first: the process may live on, and open the directory again.
+   */
+  async close(given: Stop): Promise<void> {
+    let stop = given;
+    const errors: unknown[] = [];
     let background: Promise<unknown> | undefined;
     const steps = STAGES.flatMap((stage): Close[] => {
       const own = this.#started.flatMap(({ close }) => close?.[stage] ?? []);
@@ -85,8 +90,10 @@ export class Subsystems {
         const closing = step(stop);
         if (closing !== undefined) await closing;
       } catch (error) {
-        if (stop.isGraceful) throw error;
+        if (stop.isGraceful) errors.push(error);
+        stop = { ...stop, isGraceful: false };
       }
     }
+    if (errors.length > 0) throw errors[0];
   }
 }

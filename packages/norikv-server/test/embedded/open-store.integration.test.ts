@@ -3,6 +3,7 @@ import {
   mkdtempSync,
   readdirSync,
   readFileSync,
+  renameSync,
   rmSync,
   statSync,
   symlinkSync,
@@ -115,6 +116,15 @@ test('a store whose directory is deleted fails its calls, and the next open crea
   await watched;
   await old.close().catch(() => {});
   await db.put('key', 'new');
+});
+
+test('a store whose directory is moved reports that when it closes, and frees the directory', async () => {
+  const old = await openStore(dir);
+  await old.put('key', 'kept');
+  renameSync(dir, `${dir}-moved`);
+  await expect(old.close()).rejects.toMatchObject({ code: 'DATA_DIR_LOST' });
+  await using db = await openStore(`${dir}-moved`);
+  expect(await db.getString('key')).toBe('kept');
 });
 
 test('wrong arguments and foreign directories are refused before anything is written', async () => {

@@ -81,6 +81,12 @@ describe('a node that is away', () => {
     expect([listed(state), absencesIn(state.members)]).toEqual([[], []]);
   });
 
+  test.each(['dead', 'left'])('and %s is to be decommissioned only if enough nodes would stay', (n3) => {
+    const adviceWith = (more) =>
+      shown(stateAfter(70, () => factsOf({ n1: {}, n2: {}, n3, ...more }, [['n1', 'n2', 'n3']])));
+    expect([{}, { n4: {} }].map((more) => /decommission/.test(adviceWith(more)))).toEqual([false, true]);
+  });
+
   test('after a clean stop gets no advice about a lost disk', () => {
     expect(shown(stateAfter(70, () => three('left')))).toEqual([expect.not.stringContaining('disk')]);
   });

@@ -90,12 +90,12 @@ const TEXTS: { readonly [Each in Kind]: (figures: Findings[Each], subject: Subje
       (lacksContact || down.length + starting.length === 0) && CONTACT,
     ),
   ],
-  nodeAway: ({ peer, state }) => [
+  nodeAway: ({ peer, state, isSurplus }) => [
     `Node ${hostOf(peer)} ${state === 'left' || state === 'restarting' ? 'was stopped and has not rejoined' : 'is unreachable'}.`,
     state === 'left'
-      ? `Restart the node, or decommission it if it is not to return. ${ASK}`
-      : 'Restart the node, and check its host if that fails. If its disk is lost, start it with an empty data directory, ' +
-        `or decommission it. ${ASK}`,
+      ? `Restart the node, or ${isSurplus ? 'decommission' : 'replace'} it if it is not to return. ${ASK}`
+      : 'Restart the node, and check its host if that fails. If its disk is lost, start it with an empty data directory' +
+        `${isSurplus ? ', or decommission it' : ''}. ${ASK}`,
   ],
   workerAway: ({ peer }) => [
     `Worker ${workerNumberOf(peer)} of node ${hostOf(peer)} is unreachable.`,

@@ -1,7 +1,14 @@
 // The findings about the cluster, which follow from the facts of several members.
 import { addCount } from '../../../domain/cluster/balance.js';
 import { REPLICATION_FACTOR } from '../../../domain/cluster/groups.js';
-import { countHosts, distinctHosts, hostOf, isMainWorker, type MemberId } from '../../../domain/cluster/hosts.js';
+import {
+  canHold,
+  countHosts,
+  distinctHosts,
+  hostOf,
+  isMainWorker,
+  type MemberId,
+} from '../../../domain/cluster/hosts.js';
 import { crowdsFiveReplicas } from '../../../domain/cluster/zones.js';
 import { NO_KEY } from '../../../ports/encryption.js';
 import type { Absence, ReportedModes, Tagged } from '../../../ports/health.js';
@@ -19,7 +26,7 @@ type AwayState = Node['state'] | 'restarting';
 type Lag = { peer: MemberId; bytes: number; isPaced: boolean };
 
 export interface Verdicts {
-  nodeAway: { peer: MemberId; state: AwayState; replaceAfterMs: number };
+  nodeAway: { peer: MemberId; state: AwayState; replaceAfterMs: number; isSurplus: boolean };
   workerAway: { peer: MemberId; state: AwayState };
   flaps: { peer: MemberId; times: number };
   noQuorum: {
@@ -76,7 +83,7 @@ export const underReplicated = ({ facts, counts }: Omit<Evidence, 'members'>): G
   return counts.groups.filter(({ spare, copies }) => spare >= 0 && copies < wanted);
 };
 
-function* absences({ facts: { nodes, reports, replaceAfterMs }, members }: Evidence): Generator<Verdict> {
+function* absences({ facts: { nodes, reports, replaceAfterMs, factor }, members }: Evidence): Generator<Verdict> {
   const stateOf = ({ nodeId, state }: Node): AwayState =>
     state === 'alive' || state === 'left' ? 'left' : members.get(nodeId)!.isRestarting ? 'restarting' : state;
   const witnessed = [...absencesIn(members), ...reports.values().flatMap((each) => each.absences ?? [])];
@@ -87,8 +94,14 @@ function* absences({ facts: { nodes, reports, replaceAfterMs }, members }: Evide
     const blamed = workers.map(({ nodeId }) => nodeId);
     const away = workers.filter(({ nodeId }) => members.get(nodeId)!.stage === 'away');
     if (away.length === workers.length) {
-      const lastMs = Math.max(...blamed.map(seenMs));
-      yield { kind: 'nodeAway', peer: main.nodeId, state: stateOf(main), replaceAfterMs, blamed, seenMs: lastMs };
+      const others = nodes.flatMap(({ nodeId, leaving }) => (leaving || blamed.includes(nodeId) ? [] : nodeId));
+      const figures = {
+        peer: main.nodeId,
+        state: stateOf(main),
+        replaceAfterMs,
+        isSurplus: canHold(countHosts(others), factor),
+      };
+      yield { kind: 'nodeAway', ...figures, blamed, seenMs: Math.max(...blamed.map(seenMs)) };
     } else {
       for (const worker of away)
         yield { kind: 'workerAway', peer: worker.nodeId, state: stateOf(worker), seenMs: seenMs(worker.nodeId) };

@@ -1,4 +1,4 @@
-import { basename, dirname } from 'node:path';
+import { basename, dirname, join } from 'node:path';
 import { fs } from '../builtin-module.js';
 import type { DirectoryLock } from '../file-system.js';
 import { fromNodeError, IoError } from '../io-error.js';
@@ -127,8 +127,6 @@ class OwnLock implements DirectoryLock {
   readonly #socket: ListeningSocket | undefined;
   readonly #held: HeldFile | undefined;
   readonly #heartbeat: Heartbeat | undefined;
-  /** On Linux, it leads to the directory even after a move. */
-  readonly #directoryFd: number | undefined;
   #released = false;
 
   private constructor(path: string, { nonce, inode }: LockRecord, { socket, held, heartbeat }: LivenessSignals) {
@@ -139,7 +137,6 @@ class OwnLock implements DirectoryLock {
     this.#socket = socket;
     this.#held = held;
     this.#heartbeat = heartbeat;
-    this.#directoryFd = socket && fs.openSync(dirname(path), 'r');
   }
 
   /** Starts the liveness signals and writes the temporary record. */
@@ -225,12 +222,11 @@ class OwnLock implements DirectoryLock {
   async release(): Promise<void> {
     if (this.#released) return;
     this.#released = true;
-    await this.watch.stop();
-    const fd = this.#directoryFd;
     // A record that stayed in a moved directory would name a live process.
-    const paths = fd === undefined ? [this.#path] : [this.#path, `/proc/self/fd/${fd}/${basename(this.#path)}`];
+    const moved = join(await this.watch.locate(dirname(this.#path)), basename(this.#path));
+    await this.watch.stop();
     try {
-      for (const path of paths) {
+      for (const path of new Set([this.#path, moved])) {
         const current = await readLock(path);
         const isOwn = current?.record ? current.record.nonce === this.#nonce : current?.inode === this.#inode;
         if (!isOwn) continue;
@@ -241,7 +237,6 @@ class OwnLock implements DirectoryLock {
       // A record that stays is stale once its held file is closed.
       if (!(this.#held && stayedBusy(error))) throw fromNodeError(error, 'unlock', this.#path);
     } finally {
-      if (fd !== undefined) fs.closeSync(fd);
       await this.#heartbeat?.stop();
       await this.#held?.close();
       if (this.#socket !== undefined) {

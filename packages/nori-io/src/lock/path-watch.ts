@@ -72,6 +72,13 @@ export class PathWatcher implements PathWatch {
     return this.#found;
   }
 
+  /** Where a watched path is now, if the system says so. Linux does. */
+  async locate(path: string): Promise<string> {
+    const held = this.#held.find((each) => each.path === path);
+    if (held === undefined || process.platform !== 'linux') return path;
+    return await fs.promises.readlink(`/proc/self/fd/${held.file.fd}`).catch(() => path);
+  }
+
   async stop(): Promise<void> {
     this.#isStopped = true;
     if (PathWatcher.#active.delete(this) && PathWatcher.#active.size === 0) clearInterval(PathWatcher.#timer);

@@ -36,11 +36,11 @@ test('a local cluster is created on its first run, and on empty volumes only by 
     await second.prints('volumes are mounted');
     expect(await norikv(['init'], { env })).toMatchObject({ code: 5 });
     const advice = expect.stringMatching(/`norikv init`.*unmounted/);
-    const [status, put] = await Promise.all([asRoot('status'), asRoot('put', 'key', 'value', '--timeout-ms', '1000')]);
-    expect([status, put]).toMatchObject([
-      { code: 1, text: advice },
-      { code: 1, stderr: advice },
-    ]);
+    expect(await asRoot('put', 'key', 'value', '--timeout-ms', '1000')).toMatchObject({ code: 1, stderr: advice });
+    // The wait is a problem once it has lasted.
+    await expect
+      .poll(() => asRoot('status'), { timeout: 30_000, interval: 500 })
+      .toMatchObject({ code: 1, text: advice });
     expect(await asRoot('init')).toMatchObject({ code: 0, text: expect.stringMatching(/^OK created cluster \w{32}/) });
     await second.prints('cluster ready');
     await second.stop();

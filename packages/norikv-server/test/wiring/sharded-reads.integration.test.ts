@@ -195,19 +195,19 @@ describe('a function whose later reads keep conflicting', () => {
   test.each([
     ['spread', 'get'],
     ['gather', 'scan'],
-  ])('finishes in its third run (%s, %s)', async (placement, kind) => {
+  ])('finishes in its sixth run (%s, %s)', async (placement, kind) => {
     await launch(placement);
     c.setRoundTrip(20);
     await keepPutting(keys.slice(1), 20);
     const via = c.leaderOf(1);
     const ends = [];
-    for (const run of [1, 2, 3]) {
+    for (const run of [1, 2, 3, 4, 5, 6]) {
       const { view } = await open([keys[0]], via, run, run > 1 ? utf8(keys[1]) : undefined);
       await c.pass(50);
       const later = kind === 'get' ? read(keys.slice(1), 'n2', { view }) : c.page({ view, prefix: utf8('k') }, 'n2');
       ends.push(await c.settle(later.then(() => 'read').catch(({ code }) => code)));
     }
-    expect(ends).toEqual(['CONFLICT', 'CONFLICT', 'read']);
+    expect(ends).toEqual([...new Array(5).fill('CONFLICT'), 'read']);
   });
 
   test('reads one state, and commits only if its ranges are unchanged since that (rule 21)', async () => {
@@ -216,7 +216,7 @@ describe('a function whose later reads keep conflicting', () => {
       const unchanged = [{ start: utf8('k'), end: utf8('l') }];
       return c.settle(c.call({ view, unchanged, writes: [putOf('other', '')] }));
     };
-    expect(await commit((await open([], 'n1', 3)).view)).toMatchObject({ ok: true });
+    expect(await commit((await open([], 'n1', 6)).view)).toMatchObject({ ok: true });
     const { snapshots } = c.nodes.n1.parts;
     const openSnapshot = snapshots.open.bind(snapshots);
     vi.spyOn(snapshots, 'open').mockImplementationOnce(async (...args) => {
@@ -224,7 +224,7 @@ describe('a function whose later reads keep conflicting', () => {
       await c.writing([putOf(keys[1], '1')]);
       return state;
     });
-    const { view } = await open([keys[0]], 'n1', 3);
+    const { view } = await open([keys[0]], 'n1', 6);
     expect(await c.get(view, keys, 'n2')).toEqual(['0', '0', '0']);
     expect(await commit(view)).toMatchObject({ ok: false, reason: 'changed' });
     await c.pass(10_100);
@@ -236,9 +236,9 @@ describe('a function whose later reads keep conflicting', () => {
     await launch('spread');
     const via = c.leaderOf(2);
     const opens = vi.spyOn(c.nodes[via].parts.snapshots, 'open');
-    await open([keys[1]], via, 3, utf8(keys[1]));
+    await open([keys[1]], via, 6, utf8(keys[1]));
     await takeDown(1);
-    expect(valuesOf({ ok: true, ...(await open([keys[1]], via, 6, utf8(keys[2]))) })).toEqual(['0']);
+    expect(valuesOf({ ok: true, ...(await open([keys[1]], via, 12, utf8(keys[2]))) })).toEqual(['0']);
     expect(opens).not.toHaveBeenCalled();
   });
 });

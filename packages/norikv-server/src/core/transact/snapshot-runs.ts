@@ -8,7 +8,9 @@ import type { TxnRequest } from '../../ports/kv.js';
 import type { SnapshotViews } from '../../ports/views.js';
 
 /** The earliest run that reads a snapshot. Each further one has twice the number, because a cut delays all commits. */
-const FIRST_RUN = 3;
+const FIRST_RUN = 6;
+/** The same behind a queue. That usually orders writers, whose runs a snapshot only makes longer. */
+const FIRST_QUEUED_RUN = 24;
 
 export interface SnapshotRunsDependencies {
   readonly clock: Clock;
@@ -16,12 +18,13 @@ export interface SnapshotRunsDependencies {
 }
 
 /**
- * Whether a run should read a snapshot. The earliest does not if it has conflicted in its commit, or with transactions.
+ * Whether a run should read a snapshot. The earliest does not if it has conflicted in its commit.
  * @param isQueued whether a contention queue orders the transactions on its conflict's key
  */
 export const needsSnapshot = ({ run = 0, reads, contended }: OpenTransactionView, isQueued: boolean): boolean => {
-  if (run !== FIRST_RUN) return run > FIRST_RUN && Number.isInteger(Math.log2(run / FIRST_RUN));
-  return !isQueued && !reads.some((key) => contended !== undefined && compareKeys(key, contended) === 0);
+  const first = isQueued ? FIRST_QUEUED_RUN : FIRST_RUN;
+  if (run < first || !Number.isInteger(Math.log2(run / first))) return false;
+  return run > FIRST_RUN || !reads.some((key) => contended !== undefined && compareKeys(key, contended) === 0);
 };
 
 /**

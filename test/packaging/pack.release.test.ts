@@ -28,7 +28,9 @@ test('every link in an archive leads to a file in it', { timeout: TIMEOUT_MS }, 
     const files = readdirSync(dir, { recursive: true });
     expect(files).toEqual(expect.arrayContaining(['README.md', 'LICENSE', 'dist/index.js']));
     for (const page of files.filter((file) => file.endsWith('.md'))) {
-      for (const [, link] of readFileSync(join(dir, page), 'utf8').matchAll(/\]\((?!https?:|mailto:)([^)#\s]+)/g)) {
+      // Go's generic calls look like links.
+      const prose = readFileSync(join(dir, page), 'utf8').replace(/^ *```.*?^ *```/gms, '');
+      for (const [, link] of prose.matchAll(/\]\((?!https?:|mailto:)([^)#\s]+)/g)) {
         const target = posix.join(posix.dirname(page), link).replace(/\/$/, '');
         expect.soft(files.includes(target), `${archive}: ${page}: ${link}`).toBe(true);
         links++;

@@ -58,7 +58,7 @@ export class FrameWriter {
     traceparents: [],
   };
 
-  /** The columns that each frame fills anew. */
+  /** The columns that each frame fills again. */
   readonly #lists: unknown[][] = Object.values(this.#columns).filter((each) => Array.isArray(each) && each !== NO_IDS);
 
   constructor(identity: WriteIdentity) {

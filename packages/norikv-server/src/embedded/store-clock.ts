@@ -11,7 +11,7 @@ const UNREF = { unref: true } as const;
 /**
  * The time of an embedded node and its clients (docs/rules.md, 17).
  *
- * They share the program's event loop, so they stand still while it does synchronous work. For example, a program calls
+ * They share the program's event loop, so they are paused while it does synchronous work. For example, a program calls
  * `put` and then computes for 20 seconds. By the system's clock the put has timed out, and the program's lock has
  * expired, although nothing has failed and nobody else could have taken it. So:
  *

@@ -34,7 +34,7 @@ import { splits } from './splits/splits.js';
 import { membership } from './topology/membership.js';
 import { replicationFactor } from './topology/topology.js';
 import { workers } from './topology/workers.js';
-import { thirtyNodes, zones } from './topology/zones.js';
+import { manyNodes, zones } from './topology/zones.js';
 import { crossGroup } from './transactions/cross-group.js';
 import { expiries } from './transactions/expiries.js';
 import { locks } from './transactions/locks.js';
@@ -51,7 +51,7 @@ export const FEATURES: Readonly<Record<string, Feature>> = {
   ...{ crashes, retries, failovers, wrongClocks, expiryPolls, scans, rangeDeletes, greedyClients },
   ...{ transactions, crossGroup, expiries, locks, watches, viewSchedules, stoppedClocks },
   ...{ emptiedReplicas, repairChecks, corruption, wipedDisks, keylessJoins, fullDisks, ioErrors, lastingFaults },
-  ...{ membership, zones, thirtyNodes, workers, splits, scanIndexes, impairedNodes },
+  ...{ membership, zones, manyNodes, workers, splits, scanIndexes, impairedNodes },
   ...{ replicationFactor, leaderPlacement, views, failoverTimes, slowFollowers, largeCopies, ageing },
   ...{ health, backups, recovery },
 };

@@ -33,7 +33,7 @@ export const CI_RUNS = runsOf({
   wipedDisks: 20,
   keylessJoins: 21,
   zones: 22,
-  thirtyNodes: 23,
+  manyNodes: 23,
   leaderPlacement: 24,
   'workers,scans': 25,
   slowFollowers: 26,

@@ -11,7 +11,10 @@ import { rangeOf } from './combinations.js';
 const KIB = 1024;
 const HOSTS = [2, 3, 3, 3, 3, 3, 3, 3, 3, 3, 3, 3, 3, 4, 5, 5, 5];
 const MORE_HOSTS = [5, 5, 6, 7];
+const MANY_HOSTS = [12, 12, 12, 12, 15, 30];
 const GROUPS = [2, 3, 4, 4, 6, 6, 8, 8, 12, 24];
+/** The cost of a run is the product of its cluster's size and its features' work. Many features get a small cluster. */
+const CROWDED = { features: 6, hosts: [3, 3, 3, 3, 3, 3, 3, 3, 3, 5], groups: [2, 2, 3, 3, 3, 4, 4, 4, 6, 8] };
 
 export interface Profile {
   /** By the name of a feature. */
@@ -64,10 +67,11 @@ const drawWithin = (rng: Rng, { least, most }: ReturnType<typeof rangeOf>, ...li
 
 export const drawProfile = (features: readonly string[], rng: Rng): Profile => {
   const hosts = rangeOf(features, 'hosts');
+  const usual = features.length >= CROWDED.features ? CROWDED : { hosts: HOSTS, groups: GROUPS };
   const profile: Profile = {
     has: Object.fromEntries(features.map((name) => [name, true])),
-    hosts: drawWithin(rng, hosts, ...(hosts.least < MORE_HOSTS[0] ? [HOSTS] : []), MORE_HOSTS),
-    groups: drawWithin(rng, rangeOf(features, 'groups'), GROUPS),
+    hosts: drawWithin(rng, hosts, hosts.least < MORE_HOSTS[0] ? usual.hosts : [], MORE_HOSTS, MANY_HOSTS),
+    groups: drawWithin(rng, rangeOf(features, 'groups'), usual.groups, GROUPS),
     settings: {
       leaderPlacement: rng.pick(['spread', 'spread', 'auto', 'gather'] as const),
       // It is also how long the log is kept for a node that is down.

@@ -87,13 +87,16 @@ const zoneLost = async (sim: Simulation, rng: Rng): Promise<void> => {
   });
 };
 
-/** Two nodes in different zones stay down until every group with a quorum has replaced them. The others must stay. */
-const twoNodesDead = async (sim: Simulation, rng: Rng): Promise<void> => {
+/**
+ * Fewer than a tenth of the nodes stay down (rule 11): one, or two in different zones. Every group with a quorum must
+ * replace them, and the others must stay.
+ */
+const nodesDead = async (sim: Simulation, rng: Rng): Promise<void> => {
   // A group starts with its first write.
   await writeToEach(sim, dataGroups(sim), 'dead');
   await sim.eventually(BALANCING_MS, () => spreadProblem(sim));
   const [first, ...others] = rng.shuffle(sim.nodes);
-  const dead = [first!, others.find(({ zone }) => zone !== first!.zone)!];
+  const dead = [first!, others.find(({ zone }) => zone !== first!.zone)!].slice(0, sim.hosts.length > 20 ? 2 : 1);
   const deadIn = (group: GroupId): number => plannedNodes(sim, group).filter((node) => dead.includes(node)).length;
   const damaged = dataGroups(sim).filter((group) => deadIn(group) === 1);
   const stuck = dataGroups(sim).filter((group) => deadIn(group) === 2);
@@ -118,7 +121,7 @@ const twoNodesDead = async (sim: Simulation, rng: Rng): Promise<void> => {
   await writeToEach(sim, damaged, 'dead');
   if (replicasOfStuck() !== before)
     throw new Error(`Groups without a quorum moved from ${before} to ${replicasOfStuck()}`);
-  sim.count('two nodes replaced');
+  sim.count('dead nodes replaced');
   sim.count('group left without a quorum', stuck.length);
   await Promise.all(dead.map((node) => sim.restart(node)));
 };
@@ -152,12 +155,12 @@ export const zones: Feature = {
   events: { common: ['zone lost'], rare: ['zones at bootstrap', 'zones added', 'zone re-replicated'] },
 };
 
-export const thirtyNodes: Feature = {
+export const manyNodes: Feature = {
   kind: 'fault',
   weight: 0.03,
   needs: ['zones'],
-  hosts: [30, 30],
+  hosts: [12, 30],
   groups: [30, 30],
-  isolatedFaults: { twoNodesDead },
-  events: { common: ['two nodes replaced'], rare: ['group left without a quorum'] },
+  isolatedFaults: { nodesDead },
+  events: { common: ['dead nodes replaced'], rare: ['group left without a quorum'] },
 };

@@ -25,16 +25,16 @@ publicHoistPattern:
   - publint
   - turbo
   - vitest
-onlyBuiltDependencies:
-  - esbuild
 # These packages ship prebuilt or do not need their install scripts, so installing builds nothing.
-ignoredBuiltDependencies:
-  - "@bufbuild/buf"
-  - "@parcel/watcher"
-  - classic-level
-  - lmdb
-  - msgpackr-extract
-  - protobufjs
+allowBuilds:
+  "@bufbuild/buf": false
+  "@parcel/watcher": false
+  classic-level: false
+  esbuild: false
+  lmdb: false
+  msgpackr-extract: false
+  pnpm: false
+  protobufjs: false
 # These would add browser globals to the types of every checked file.
 overrides:
   "@types/jsdom": "-"

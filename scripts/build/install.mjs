@@ -7,6 +7,7 @@ import { copyFileSync, existsSync, mkdirSync, mkdtempSync, readdirSync, readFile
 import { fileURLToPath } from 'node:url';
 
 const LOCK = 'pnpm-lock.yaml';
+const NPM_FLAGS = '--prefer-offline --ignore-scripts --no-audit --no-fund --no-save';
 
 /** @type {(message: string) => never} */
 const fail = (message) => {
@@ -30,7 +31,8 @@ const remove = (path) => rmSync(path, { recursive: true, force: true, maxRetries
 /** @returns {boolean} */
 function isInstalled() {
   const tools = onlyPackage ? [] : ['node_modules/.bin/pnpm', 'node_modules/.modules.yaml'];
-  return [lockCopy, ...tools].every(existsSync) && read(lockCopy) === read(LOCK);
+  // pnpm's copy omits the first document of the file, which only names the version of pnpm.
+  return [lockCopy, ...tools].every(existsSync) && read(LOCK).endsWith(read(lockCopy));
 }
 
 /** @type {(program: string, args: string[], options: import('node:child_process').SpawnSyncOptions) => void} */
@@ -47,14 +49,14 @@ function install(version) {
   for (const name of readdirSync('node_modules')) if (name.startsWith('.lock-of-')) remove(`node_modules/${name}`);
   // pnpm gets a new folder each time, because npx would reuse what an interrupted download left in its cache.
   const installer = mkdtempSync('node_modules/.installer-');
-  const download = `install --prefix ${installer} --prefer-offline --no-audit --no-fund --no-save pnpm@${version}`;
+  const download = `install --prefix ${installer} ${NPM_FLAGS} pnpm@${version}`;
   // On Windows, npm is a batch file.
   if (process.platform === 'win32') run(`npm ${download}`, [], { shell: true, stdio: ['ignore', 'ignore', 2] });
   else run('npm', download.split(' '), { stdio: ['ignore', 'ignore', 2] });
   // The bundler is a development dependency, also under NODE_ENV=production.
   const args = ['install', '--frozen-lockfile', '--prod=false', '--reporter=append-only'];
   if (onlyPackage) args.push('--filter', onlyPackage);
-  run(process.execPath, [`${installer}/node_modules/pnpm/bin/pnpm.cjs`, ...args], { stdio: ['ignore', 2, 2] });
+  run(process.execPath, [`${installer}/node_modules/pnpm/bin/pnpm.mjs`, ...args], { stdio: ['ignore', 2, 2] });
   remove(installer);
   if (onlyPackage) copyFileSync(LOCK, lockCopy);
 }

@@ -1,7 +1,7 @@
 // Follows docs/sdks/keyv.md in an empty project: its install commands, against the npm registry, and its programs.
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -84,20 +84,24 @@ describe.skipIf(isSkipped)(PAGE, { timeout: 120_000 }, () => {
     rpc = `127.0.0.1:${await freePort()}`;
     writeFileSync(join(dir, 'package.json'), '{ "type": "module" }\n');
     const archive = (await run('npm', 'pack', '--ignore-scripts', '--silent', root)).stdout.trim();
-    await run('npm', 'install', `./${archive}`, '@types/node@24', ...NEST_PROJECT);
-    await run('sh', '-euc', shellBlocks(PAGE).join(''));
-    const programs = namedPrograms(PAGE);
-    for (const [name, text] of programs) writeFileSync(join(dir, name), text.replace('127.0.0.1:7447', rpc));
-    for (const [name, text] of Object.entries(MAINS)) writeFileSync(join(dir, name), text);
+    await run('npm', 'install', `./${archive}`, '@types/node@26', ...NEST_PROJECT);
     // This also checks that the types of the adapter, Keyv and the three libraries fit together.
-    const flags =
-      '--checkJs --noImplicitAny false --experimentalDecorators --module nodenext --skipLibCheck --types node';
-    const tsc = join(root, 'node_modules/.bin/tsc');
-    await run(tsc, ...flags.split(' '), '--outDir', 'built', ...programs.map(([name]) => name));
+    const tsc = `${join(root, 'node_modules/.bin/tsc')} --checkJs --noImplicitAny false --experimentalDecorators \
+      --module nodenext --skipLibCheck --types node --outDir built`;
+    // got needs another version of Keyv, so it has a project of its own.
+    const blocks = Object.groupBy(shellBlocks(PAGE), (block) => (block.includes(' got@') ? 'got' : '.'));
+    mkdirSync(join(dir, 'got'));
+    writeFileSync(join(dir, 'got/package.json'), '{ "type": "module" }\n');
+    for (const [folder, programs] of Object.entries({ '.': 'price.mjs app.module.ts', got: 'download.mjs' })) {
+      for (const [name, text] of [...namedPrograms(PAGE), ...Object.entries(MAINS)]) {
+        writeFileSync(join(dir, folder, name), text.replace('127.0.0.1:7447', rpc));
+      }
+      await run('sh', '-euc', `cd ${folder}\n${blocks[folder].join('')}${tsc} ${programs}`);
+    }
     await once(origin.listen(0, '127.0.0.1'), 'listening');
     node = await startNode();
     nest = await startApp('nest.mjs');
-    got = await startApp('got.mjs', `http://127.0.0.1:${origin.address().port}`);
+    got = await startApp('got/got.mjs', `http://127.0.0.1:${origin.address().port}`);
   }, 600_000);
 
   afterAll(async () => {

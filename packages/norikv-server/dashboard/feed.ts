@@ -47,7 +47,6 @@ export const follow = (listener: Listener, others: () => readonly string[]): voi
   };
   const connect = (): void => {
     const socket = new WebSocket(home.replace(/^http/, 'ws') + CLUSTER_FEED_PATH, subprotocols());
-    socket.binaryType = 'arraybuffer';
     let silence: ReturnType<typeof setTimeout>;
     let isOver = false;
     const end = async (isSilent: boolean): Promise<void> => {
@@ -73,7 +72,7 @@ export const follow = (listener: Listener, others: () => readonly string[]): voi
       if (isOver) return;
       listen();
       failures = 0;
-      listener.frame(decodeClusterFrame(data as ArrayBuffer));
+      listener.frame(decodeClusterFrame(data));
     };
     socket.onclose = () => end(false);
   };

@@ -150,7 +150,7 @@ test('refuses options and a TTL that it would ignore', async () => {
 });
 
 test('serves cache-manager from an address, and closes only a client of its own', async () => {
-  const cache = createCache({ stores: [new Keyv({ store: new KeyvNori(node.rpc) })] });
+  const cache = createCache({ stores: [new Keyv6({ store: new KeyvNori(node.rpc) })] });
   expect([await cache.wrap('page', () => 1, 60_000), await cache.wrap('page', () => 2)]).toEqual([1, 1]);
   await cache.disconnect();
   await new KeyvNori(client).disconnect();

@@ -4,7 +4,6 @@ import { Buffer } from 'node:buffer';
 import { isDeepStrictEqual } from 'node:util';
 import {
   Decoder,
-  decode,
   Encoder,
   EXT_TIMESTAMP,
   ExtData,
@@ -15,6 +14,7 @@ import {
 import { RaftError } from '../errors.js';
 import { isBytes } from '../realms.js';
 import { type CommandCodec, messageOf } from './machine.js';
+import { aliasingKeyDecoder, keyRestorer, withFinalKeys } from './reserved-keys.js';
 
 export const COMMAND_BYTES_MAX = 4 * 1024 * 1024;
 const COMMAND_DEPTH_MAX = 100;
@@ -35,7 +35,7 @@ const EXTENSIONS = {
   Buffer: (bytes: Uint8Array): Uint8Array => Buffer.from(bytes),
   Map: (pairs: Pairs): unknown => new Map(pairs),
   Set: (elements: unknown[]): unknown => new Set(elements),
-  object: (pairs: Pairs): unknown => Object.fromEntries(pairs),
+  object: (pairs: Pairs): unknown => withFinalKeys(Object.fromEntries(pairs)),
   nullPrototype: (pairs: Pairs): unknown => Object.setPrototypeOf(Object.fromEntries(pairs), null),
 };
 const EXTENSION_NAMES = Object.keys(EXTENSIONS);
@@ -188,11 +188,20 @@ export const stateValueEncoder = (): ValueEncoder => new ValueEncoder('state', S
 /** @throws TypeError, which names the part that is not plain data */
 export const encodeState = (state: unknown): Uint8Array => stateValueEncoder().encode(state);
 
-export const decodeValue = (bytes: Uint8Array): unknown => decode(bytes, { extensionCodec });
+/** The encoder has limited the depth. */
+const newDecoder = (): Decoder =>
+  new Decoder({ extensionCodec, keyDecoder: aliasingKeyDecoder, maxDepth: Number.MAX_SAFE_INTEGER });
+
+export const decodeValue = (bytes: Uint8Array, decoder: Decoder = newDecoder()): unknown => {
+  const restoreKeys = keyRestorer();
+  return restoreKeys(decoder.decode(bytes));
+};
 
 /** Decodes consecutive values, which may span chunks. */
-export const decodeValues = (chunks: AsyncIterable<Uint8Array>): AsyncIterable<unknown> =>
-  new Decoder({ extensionCodec }).decodeStream(chunks);
+export async function* decodeValues(chunks: AsyncIterable<Uint8Array>): AsyncIterable<unknown> {
+  const restoreKeys = keyRestorer();
+  for await (const value of newDecoder().decodeStream(chunks)) yield restoreKeys(value);
+}
 
 /** Whether two encoded values are equal. The order of keys may differ. */
 export function isSameValue(a: Uint8Array, b: Uint8Array): boolean {
@@ -220,8 +229,8 @@ export function commandCodec(given: CommandCodec<unknown> | undefined): CommandC
 
 function messagePack(): CommandCodec<unknown> {
   const encoder = new ValueEncoder('command', COMMAND_DEPTH_MAX);
-  const decoder = new Decoder({ extensionCodec });
-  return { encode: (command) => encoder.encode(command), decode: (bytes) => decoder.decode(bytes) };
+  const decoder = newDecoder();
+  return { encode: (command) => encoder.encode(command), decode: (bytes) => decodeValue(bytes, decoder) };
 }
 
 /** Decodes each command before it is proposed, because one that cannot be decoded would stop every member. */

@@ -13,7 +13,7 @@ import { decodeEntry, decodeMessage, encodeMessage, NO_PROGRESS } from '../../sr
 import { EMPTY_STATE, ReplicatedState } from '../../src/node/replicated-state.js';
 import { StateEncoder } from '../../src/node/state-encoder.js';
 import { verifyFile, withTrailer, writeFile } from '../../src/node/storage/checked-file.js';
-import { commandCodec, encodeState } from '../../src/node/values.js';
+import { commandCodec, decodeValues, encodeState } from '../../src/node/values.js';
 import { flipByte } from './cluster.js';
 import { LATER_MESSAGES } from './messages.js';
 
@@ -50,6 +50,19 @@ describe('the default codec', () => {
     expect(decode(encode(runInNewContext('({ a: new Map([[1, new Date(5)]]) })')))).toEqual({
       a: new Map([[1, new Date(5)]]),
     });
+  });
+
+  test('reads the keys that the MessagePack library refuses, in their order and at any depth', async () => {
+    // { a: 1, constructor: { prototype: [2] }, z: 3 }, as 0.8.0 has written it.
+    const stored = Uint8Array.fromHex('83a16101ab636f6e7374727563746f7281a970726f746f747970659102a17a03');
+    const value = { a: 1, constructor: { prototype: [2] }, z: 3 };
+    expect(JSON.stringify(decode(stored))).toBe(JSON.stringify(value));
+    expect(encode(value).toHex()).toBe(stored.toHex());
+    const mixed = { prototype: new Map([[value, [value]]]), b: { '\uFEFFprototype': value, constructor: 1 } };
+    survives(mixed);
+    const deep = Array.from({ length: 490 }).reduce((inner) => ({ prototype: inner }), mixed);
+    const chunks = Array.from(encodeState(deep), (byte) => Uint8Array.of(byte));
+    assert.deepEqual(await Array.fromAsync(decodeValues(ReadableStream.from([...chunks, stored]))), [deep, value]);
   });
 
   test('does not let a machine modify the entry', () => {

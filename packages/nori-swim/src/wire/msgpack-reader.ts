@@ -1,6 +1,5 @@
 // Reads the subset of MessagePack that the protocol uses. Each read specifies its type and maximum size, so malformed
-// input cannot cause large allocations. The decoder of @msgpack/msgpack accepts invalid UTF-8 and limits no nesting, so
-// a frame of 4 MiB can make it allocate 600 MiB.
+// input cannot cause large allocations. The decoder of @msgpack/msgpack would accept invalid UTF-8.
 import { SwimError } from '../errors.js';
 
 const decoder = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });

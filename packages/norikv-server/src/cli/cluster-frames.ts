@@ -1,4 +1,5 @@
 // Reads cluster reports from a node's `/ws/events?scope=cluster`.
+import { CLUSTER_FEED_PATH, decodeClusterFrame } from '../adapters/http/cluster-feed.js';
 import type { ClusterFrame, NodeReport } from '../ports/monitoring.js';
 import { isCredentialFailure, openSocket } from './connection.js';
 import type { SessionOptions } from './session.js';
@@ -11,8 +12,6 @@ const SILENCE_MS = 4000;
  * @throws CommandFailure if the token or the node's certificate is refused
  */
 export async function* framesOf(session: SessionOptions, address: string): AsyncGenerator<ClusterFrame> {
-  // Loaded here, so that other commands start without the MessagePack library.
-  const { CLUSTER_FEED_PATH, decodeClusterFrame } = await import('../adapters/http/cluster-feed.js');
   const frames: ClusterFrame[] = [];
   let isOver = false;
   let failure: Error | undefined;
@@ -25,7 +24,7 @@ export async function* framesOf(session: SessionOptions, address: string): Async
   const socket = await openSocket(session, address, `/${CLUSTER_FEED_PATH}`, {
     onMessage: (message) => {
       try {
-        frames.push(decodeClusterFrame(message));
+        frames.push(decodeClusterFrame(String(message)));
         wake();
       } catch (error) {
         end(error as Error);

@@ -125,10 +125,8 @@ export class LogFollower {
     const { writer, store, clock } = this.#log;
     const cause = writer.failure;
     if (cause) throw new WalError('WAL_POISONED', `${cause.message}. Close the log and reopen it`, { cause });
-    let wake!: () => void;
-    const woken = new Promise<void>((resolve) => {
-      wake = this.#wake = () => resolve();
-    });
+    const { promise: woken, resolve } = Promise.withResolvers<void>();
+    const wake = (this.#wake = () => resolve());
     // The timer of the background sync does not keep the process alive.
     const keepAlive = store.synced < store.end ? clock.setTimer(KEEP_ALIVE_MS, wake) : undefined;
     writer.followers.add(wake);

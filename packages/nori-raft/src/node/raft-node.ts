@@ -70,10 +70,10 @@ export class RaftNode<Command = unknown, Result = unknown> {
   #closing: Promise<void> | undefined;
 
   private constructor(options: RaftNodeOptions, settings: NodeSettings, directory: NodeDirectory) {
-    let resolveFailed: (error: RaftError) => void;
+    const { promise: failed, resolve: resolveFailed } = Promise.withResolvers<RaftError>();
     this.id = settings.id;
     this.#codec = commandCodec(options.codec);
-    this.#failed = new Promise((resolve) => (resolveFailed = resolve));
+    this.#failed = failed;
     this.#driver = new NodeDriver(settings, options.machine, this.#codec, directory, {
       onLeader: () => this.#emitLeader(),
       warn: (message) => this.#warn(message),

@@ -13,7 +13,7 @@ const TRUST_SETTINGS = Buffer.from('3016301406082b0601050507030106082b0601050507
 export function withTrustAnchors(bundle: string): string {
   const certificates = new Map((bundle.match(CERTIFICATE) ?? []).map((block) => [block, parse(block)]));
   const hasIssuer = (certificate: X509Certificate): boolean =>
-    [...certificates.values()].some((issuer) => isIssuedBy(certificate, issuer));
+    certificates.values().some((issuer) => isIssuedBy(certificate, issuer));
   return bundle.replace(CERTIFICATE, (block) => {
     const certificate = certificates.get(block);
     if (!certificate?.ca || hasIssuer(certificate)) return block;

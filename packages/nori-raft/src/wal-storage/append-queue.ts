@@ -56,12 +56,7 @@ export class AppendQueue {
    * memory. Resolves when the record is durable and the steps are settled.
    */
   push(parts: readonly Uint8Array[], bytes: number, headBytes: number, steps: readonly Step[]): Promise<void> {
-    let resolve!: () => void;
-    let reject!: (error: RaftError) => void;
-    const promise = new Promise<void>((done, failed) => {
-      resolve = done;
-      reject = failed;
-    });
+    const { promise, resolve, reject } = Promise.withResolvers<void>();
     this.#waiting.push({
       parts,
       bytes,

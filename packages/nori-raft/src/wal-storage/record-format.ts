@@ -118,7 +118,7 @@ export class HeadWriter {
     this.#u8(CHECKPOINT_FORMAT);
     this.#blob(node);
     this.#blob(cluster);
-    for (let i = 0; i < INCARNATION_BYTES; i++) this.#u8(Number.parseInt(incarnation.slice(2 * i, 2 * i + 2), 16));
+    for (const byte of Uint8Array.fromHex(incarnation)) this.#u8(byte);
     this.#varint(groupCount);
   }
 

@@ -159,9 +159,7 @@ class RecordReader {
   }
 
   #incarnation(): string {
-    let text = '';
-    for (let i = 0; i < INCARNATION_BYTES; i++) text += this.#u8().toString(16).padStart(2, '0');
-    return text;
+    return Uint8Array.from({ length: INCARNATION_BYTES }, () => this.#u8()).toHex();
   }
 
   #text(): string {

@@ -159,10 +159,7 @@ const start = async (
   const listeners = await listen(node, security);
   const { rpcAddress, httpAddress } = listeners;
 
-  let fail!: (error: Error) => void;
-  const failed = new Promise<Error>((resolve) => {
-    fail = resolve;
-  });
+  const { promise: failed, resolve: fail } = Promise.withResolvers<Error>();
   void node.dataDir.lost.then((error) => {
     // Writes to a lost directory cannot be recovered, so stop accepting and acknowledging requests at once.
     fail(error);

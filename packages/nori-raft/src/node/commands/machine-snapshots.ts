@@ -218,8 +218,7 @@ export class MachineSnapshots {
 
   /** @returns a function that ends the pause */
   #pauseCommands(): () => void {
-    let resolve!: () => void;
-    const pause = new Promise<void>((resolved) => (resolve = resolved));
+    const { promise: pause, resolve } = Promise.withResolvers<void>();
     this.pause = pause;
     return () => {
       if (this.pause === pause) this.pause = undefined;

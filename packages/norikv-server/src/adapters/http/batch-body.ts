@@ -52,7 +52,7 @@ const toOperation = (given: unknown): BatchOperation => {
   const kind = choiceParameter('op', typeof op === 'string' ? op : shown(op), KINDS, 'get');
   const known = ['op', 'key', 'keyBase64', ...(kind === 'put' ? ['value', 'valueBase64'] : [])];
   const allowed = [...known, ...PARAMETERS[kind].map(jsonName)];
-  const unknown = [...fields.keys()].find((name) => !allowed.includes(name));
+  const unknown = fields.keys().find((name) => !allowed.includes(name));
   if (unknown !== undefined)
     throw invalid(`unknown field '${excerpt(unknown)}' of a ${kind}: ${allowedNames(unknown, allowed)}`);
   // Either condition may be null if the other restricts the write.

@@ -125,7 +125,7 @@ export const fieldsOf = (given: object): Fields => {
 export const knownFields = (given: unknown, allowed: readonly string[]): Fields => {
   if (!isObject(given)) throw invalid(`${kindOf(given)} must be an object with the fields ${allowed.join(', ')}`);
   const fields = fieldsOf(given);
-  const unknown = [...fields.keys()].find((name) => !allowed.includes(name));
+  const unknown = fields.keys().find((name) => !allowed.includes(name));
   if (unknown !== undefined) throw invalid(`Unknown field '${excerpt(unknown)}': ${allowedNames(unknown, allowed)}`);
   return fields;
 };

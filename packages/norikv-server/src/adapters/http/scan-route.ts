@@ -228,7 +228,7 @@ export const sendScan = async (
   const { operations, account } = context;
   const query = parseQuery(search, KEYS_ROUTE.GET);
   // Without a parameter of its own, the request may be a get with an unset variable as its key.
-  if ([...query.keys()].every((name) => KEY_ROUTE.GET.some((known) => known === name)))
+  if (query.keys().every((name) => KEY_ROUTE.GET.some((known) => known === name)))
     throw new NodeError('INVALID_ARGUMENT', 'The key is empty. To scan, pass a prefix, or for all keys a limit');
   const isOn = (name: string) => choiceParameter(name, query.get(name), SWITCH, 'false') === 'true';
   const keysOnly = isOn('keys_only');

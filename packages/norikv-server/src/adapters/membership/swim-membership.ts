@@ -131,10 +131,8 @@ export class SwimMembership implements Membership {
   private constructor(swim: Swim, foreignNodes: ForeignNodes) {
     this.#foreignNodes = foreignNodes;
     this.#swim = swim;
-    let fail!: (error: Error) => void;
-    this.failed = new Promise((resolve) => {
-      fail = resolve;
-    });
+    const { promise: failed, resolve: fail } = Promise.withResolvers<Error>();
+    this.failed = failed;
     this.#ended = this.#consumeEvents(fail);
   }
 

@@ -51,10 +51,7 @@ export class LeaderWaiters {
   wait(group: GroupId): Promise<void> {
     const waiting = this.#waiting.get(group);
     if (waiting !== undefined) return waiting.promise;
-    let resolve!: () => void;
-    const promise = new Promise<void>((settle) => {
-      resolve = settle;
-    });
+    const { promise, resolve } = Promise.withResolvers<void>();
     const timer = this.#clock.setTimer(LEADER_WAIT_MS, () => this.#timeOut(group), { unref: true });
     this.#waiting.set(group, { promise, resolve, timer });
     return promise;

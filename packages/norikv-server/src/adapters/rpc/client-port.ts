@@ -279,7 +279,7 @@ export class ClientPort implements Transport {
       if (watches.size === 0) continue;
       // A client that does not read its socket receives neither a status nor a reset, and would hold up the drain.
       const destroyIfIdle = () => {
-        if (pipelines.size === 0 && [...calls.keys()].every((stream) => watches.has(stream))) socket.destroy();
+        if (pipelines.size === 0 && calls.keys().every((stream) => watches.has(stream))) socket.destroy();
       };
       // Two timers, so that the resets are sent first even if the event loop was blocked.
       const afterResets = () => this.#clock.setTimer(WATCH_LINGER_MS / 4, destroyIfIdle, { unref: true });

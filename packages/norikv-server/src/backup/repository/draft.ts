@@ -206,7 +206,7 @@ export class Draft implements BackupDraft {
       blockOf(parent.sequence) === blockOf(sequence) &&
       groupCount === parent.groupCount &&
       groupOfShard.every((group, shard) => group === parent.groupOfShard[shard]) &&
-      [...parent.groups.keys()].every((group) => this.position(group) !== undefined);
+      parent.groups.keys().every((group) => this.position(group) !== undefined);
     // The pieces since the last base are known without a read. If those alone are worth a merge, it cannot wait.
     if (!isComparable || planMerge([...this.#inherited.values()], this.#target.mergeLimits)) return undefined;
     if (this.#isBurst()) return undefined;

@@ -64,7 +64,7 @@ export const listWithKeys = async (store: ObjectStore): Promise<BackupSummary[]>
   ];
   const keyIds = new Map<ListedBackup, string | undefined>();
   for await (const [listed, keyId] of readAhead(starts, read)) keyIds.set(listed, keyId);
-  if ([...keyIds.values()].every((id) => id === undefined || id === 'unknown')) return listing.map(summaryOf);
+  if (keyIds.values().every((id) => id === undefined || id === 'unknown')) return listing.map(summaryOf);
   let keyId: string | undefined;
   return listing.map((listed) => {
     if (keyIds.has(listed)) keyId = keyIds.get(listed);

@@ -29,7 +29,7 @@ export const planSalvage = ({ layout, survivors, failures }: ClusterSurvey): Gro
   if (newest === undefined || newest.placement.size === 0) {
     throw [...failures.values()][0] ?? new NodeError('UNAVAILABLE', `Node ${layout.nodeId} is starting. Retry later.`);
   }
-  if ([...survivors.values()].some((survey) => hasOtherGroups(survey, layout.groupCount))) {
+  if (survivors.values().some((survey) => hasOtherGroups(survey, layout.groupCount))) {
     throw new NodeError('UNAVAILABLE', 'The cluster is completing a split. Try again in a few seconds.');
   }
   const all = [...survivors].flatMap(([nodeId, { replicas }]) => replicas.map((replica) => ({ nodeId, ...replica })));

@@ -160,7 +160,7 @@ export class Salvage {
         if (error.code === 'CORRUPTION') return error;
         if (attempt < ATTEMPTS_MAX) await sleep(this.#clock, attempt * RETRY_MS);
         else this.#failures.set(nodeId, error);
-        if ([...survivors.keys()].every((each) => this.#failures.has(each))) throw error;
+        if (survivors.keys().every((each) => this.#failures.has(each))) throw error;
       }
     }
     return this.#failures.get(nodeId)!;

@@ -83,7 +83,7 @@ export interface Rerun {
 export const resumes = (record: RestoreRecord, { states: byId, from, at, latest, nowMs }: Rerun): boolean => {
   const { clusterId, plan, requestedAt } = record;
   const states = [...byId.values()];
-  const isPlanned = [...byId.keys()].every((id) => plan.members.some((member) => member.id === id));
+  const isPlanned = byId.keys().every((id) => plan.members.some((member) => member.id === id));
   const isNamed = [requestedAt, record.at, record.backup].includes(at ?? '');
   const isFresh = nowMs - plan.createdAtMs < RESUME_WITHIN_MS;
   if (!isPlanned || from !== record.from || (at !== undefined && !isNamed)) return false;

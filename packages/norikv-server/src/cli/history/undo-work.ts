@@ -90,7 +90,7 @@ export class UndoWork {
   /** Whether a new plan could never end, because it must leave a set that is undone in part. */
   get isRefused(): boolean {
     const { torn, sets } = this.plan;
-    return !this.isStored && [...torn.keys()].some((txn) => sets.reasonToLeave(txn));
+    return !this.isStored && torn.keys().some((txn) => sets.reasonToLeave(txn));
   }
 
   /**

@@ -17,7 +17,7 @@ export interface ActivityTable {
 const keyCell = ({ key, keyBase64 = '' }: KeyJson): string => {
   if (key === '') return NO_PREFIX;
   if (key !== undefined) return displayKey(new TextEncoder().encode(key));
-  return displayKey(Uint8Array.from(atob(keyBase64), (byte) => byte.charCodeAt(0)));
+  return displayKey(Uint8Array.fromBase64(keyBase64));
 };
 
 const clientCell = ({ user, address }: Requester): string => (user === '' ? address : `${user} at ${address}`);

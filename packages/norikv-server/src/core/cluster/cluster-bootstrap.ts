@@ -182,9 +182,9 @@ export class ClusterBootstrap {
       ...directory.foreignNodes.filter(({ address }) => addresses.has(address)),
     ];
     const foundOwn = (): boolean =>
-      [...directory.seen.values()].some(
-        ({ descriptor, presence }) => presence === 'alive' && descriptor?.clusterId === clusterId,
-      );
+      directory.seen
+        .values()
+        .some(({ descriptor, presence }) => presence === 'alive' && descriptor?.clusterId === clusterId);
     if (foundOwn()) return this.#announceMembership(identity);
     this.#checkCompatible(named);
     // A replaced node starts, so that its data can be saved. It must not keep its successor from starting either.

@@ -92,10 +92,12 @@ export const refuseOlderReleases = async (
   signal: AbortSignal,
 ): Promise<void> => {
   for (const sinceMs = clock.monotonic(); ; await abortable(sleep(clock, INTERVAL_MS), signal)) {
-    const older = [...directory.seen.values()].find(
-      ({ presence, descriptor }) =>
-        presence === 'alive' && descriptor?.version && isOlder(descriptor.version, BASE_RELEASE),
-    );
+    const older = directory.seen
+      .values()
+      .find(
+        ({ presence, descriptor }) =>
+          presence === 'alive' && descriptor?.version && isOlder(descriptor.version, BASE_RELEASE),
+      );
     if (older === undefined) return;
     if (clock.monotonic() - sinceMs < REFUSAL_DELAY_MS) continue;
     throw new StartupError('PROTOCOL_MISMATCH', refusalBeside(describeLowMember(older.nodeId, older.descriptor!)));

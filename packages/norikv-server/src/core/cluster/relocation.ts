@@ -83,7 +83,7 @@ export const relocate = async (deps: RelocationDependencies): Promise<Relocation
   };
   const isMoved = hasMoved(facts);
   const ignored = addressesToIgnore(facts);
-  const ignoresNode = [...state.nodes.values()].some(({ id, gossip }) => isMainWorker(id) && ignored.includes(gossip));
+  const ignoresNode = state.nodes.values().some(({ id, gossip }) => isMainWorker(id) && ignored.includes(gossip));
   if (isMoved && ignoresNode && isMainWorker(nodeId)) {
     logger.warn(
       { ignored, join },

@@ -21,11 +21,8 @@ export class ForwardedPolls {
 
   async run(request: TxnRequest, forward: () => Promise<TxnResult>): Promise<TxnResult> {
     if (this.#isClosed) throw shuttingDown();
-    let end!: (error: NodeError) => void;
-    const result = new Promise<TxnResult>((resolve, reject) => {
-      end = reject;
-      forward().then(resolve, reject);
-    });
+    const { promise: result, resolve, reject: end } = Promise.withResolvers<TxnResult>();
+    forward().then(resolve, end);
     this.#open.add(end);
     request.onCancel = () => this.#withdraw(request);
     try {

@@ -257,7 +257,7 @@ export class CheckCoordinator {
 const timeoutOf = (run: Run, nodeId: string): number => (run.slowNodes.has(nodeId) ? SLOW_NODE_TIMEOUT_MS : TIMEOUT_MS);
 
 const has = (reports: Reports, state: ReplicaReport['state']): boolean =>
-  [...reports.values()].some((report) => report.state === state);
+  reports.values().some((report) => report.state === state);
 
 /** Marks as `lost` the replicas that are not at the most common index. Blank ones count only if no other has begun. */
 const excludeUnaligned = (reports: Reports): void => {

@@ -129,7 +129,7 @@ export class LeaderPolicy {
       const isHealthy = reports.length === state.nodes.size && unfit.length === 0;
       this.#considerGathering(tenure, nowMs, isHealthy && isCalm(reports));
     } else {
-      const silent = [...state.nodes.keys()].find((id) => isUp(id) && !this.#reports.has(id));
+      const silent = state.nodes.keys().find((id) => isUp(id) && !this.#reports.has(id));
       tenure.silentSinceMs = silent === undefined ? undefined : (tenure.silentSinceMs ?? nowMs);
       const isOverdue = nowMs - (tenure.silentSinceMs ?? nowMs) > REPORT_LIFETIME_MS;
       const reason = isOverdue ? `node ${silent} does not report its load` : reasonToSpread(reports);
@@ -141,7 +141,7 @@ export class LeaderPolicy {
   /** Only leaders that are spread although they could be gathered show an earlier decision to spread them. */
   #beginTenure(state: MetaState, nowMs: number): Tenure {
     // Members register after the bootstrap, whose last commands may not be applied yet.
-    const isNew = [...state.nodes.values()].every(({ capabilities }) => !capabilities.isKnown);
+    const isNew = state.nodes.values().every(({ capabilities }) => !capabilities.isKnown);
     const wasSpread = !isNew && this.#layout!.canGather && this.#layout!.hosts.length === 0;
     const gatheredAtMs = wasSpread ? undefined : nowMs;
     return { gatheredAtMs, urgentUntilMs: Number.NEGATIVE_INFINITY };

@@ -200,7 +200,7 @@ export class PlacementReconciler extends PeriodicTask {
     const zone = state.zoneOf(nodeId);
     const failsWith = (id: string): boolean =>
       hostOf(id) === hostOf(nodeId) || (zone !== '' && state.zoneOf(id) === zone);
-    return !state.leavingNodes.has(nodeId) && [...this.#returned.keys()].some(failsWith);
+    return !state.leavingNodes.has(nodeId) && this.#returned.keys().some(failsWith);
   }
 
   /** A slow node gives up its replicas but stays a member. It is used again as soon as too few other nodes are left. */

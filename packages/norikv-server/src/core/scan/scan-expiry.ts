@@ -101,7 +101,7 @@ export class ScanExpiry {
 
   /** Whether a due key is in a group whose time this node cannot commit. */
   get needsLeader(): boolean {
-    return [...this.#due.keys()].some(({ leaderTimeMs }) => leaderTimeMs !== undefined);
+    return this.#due.keys().some(({ leaderTimeMs }) => leaderTimeMs !== undefined);
   }
 
   /** @throws NodeError */

@@ -33,7 +33,7 @@ export const blockedAfterMs = (store: Store, groups: Iterable<GroupId>, range: S
   for (const group of groups) {
     const table = store.tableOf(group);
     if (table?.isEmpty) continue;
-    if (table?.hasLocks && [...table.locks.keys()].some(coverOf(range))) return 0;
+    if (table?.hasLocks && table.locks.keys().some(coverOf(range))) return 0;
     afterMs = LATE_PART_MS;
   }
   return afterMs;

@@ -395,7 +395,7 @@ export class HeldCuts {
     const overdueBytesMax = OVERDUE_SHARE * Math.min(pinnedBytesMax, FREE_SHARE_MAX * disk.freeBytes);
     this.endOverdue(disk.isFull ? Number.NEGATIVE_INFINITY : overdueBytesMax);
     for (const cut of this.#cuts.values()) {
-      const isRunning = [...cut.handles.values()].some(({ readMs }) => atMs - readMs < RUNNING_GRACE_MS);
+      const isRunning = cut.handles.values().some(({ readMs }) => atMs - readMs < RUNNING_GRACE_MS);
       const reason = this.excessOf(cut.state, { ...disk, isFull: disk.isFull && !isRunning });
       if (reason === 'disk' && atMs - cut.openedMs < LOW_DISK_GRACE_MS) break;
       if (reason !== undefined) this.#evict(cut, reason);
@@ -405,7 +405,7 @@ export class HeldCuts {
     globalThis.NORI_CHECKS &&
       mustHold(
         'the open snapshots are the handles of the held cuts',
-        [...this.#cuts.values()].reduce((sum, { handles }) => sum + handles.size, 0) === this.#open,
+        this.#cuts.values().reduce((sum, { handles }) => sum + handles.size, 0) === this.#open,
         this.#open,
       );
     const [oldest] = this.#cuts.values();

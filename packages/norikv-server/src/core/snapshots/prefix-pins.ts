@@ -54,7 +54,7 @@ export const pinPrefix = async (deps: PrefixPinDependencies, request: PinRequest
     const refusal = store.damage.leaderRefusal(group);
     if (machine === undefined || participant.isClosed || refusal !== undefined) throw refusal ?? leaderChanged(group);
     globalThis.NORI_CHECKS &&
-      mustHold('no key of the prefix has an exclusive lock at its pin', ![...machine.txns.locks.keys()].some(covers));
+      mustHold('no key of the prefix has an exclusive lock at its pin', !machine.txns.locks.keys().some(covers));
     const timeMs = Math.max(machine.timeMs, uncommittedMs.get(group) ?? 0);
     return new PinnedState(store, [{ group, term: machine.term, index: machine.index, timeMs }], prefix);
   });

@@ -115,7 +115,7 @@ export class SplitControl {
   async #begin(attempt: number, groupCount: number, isForced: boolean): Promise<SplitStatus> {
     const { state } = this.#deps;
     const { obstacle, reports, surveys } = await this.inspect();
-    if (!isForced && !state().hasDefaultGroup && ![...reports.values()].some((report) => report?.split?.automatic)) {
+    if (!isForced && !state().hasDefaultGroup && !reports.values().some((report) => report?.split?.automatic)) {
       throw invalid(
         'The cluster was configured with one Raft group, so applications may rely on one order of all changes. ' +
           'After a split, only the changes of each shard are ordered. To split it anyway, add --force.',

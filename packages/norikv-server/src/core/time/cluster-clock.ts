@@ -108,10 +108,7 @@ export class ClusterClock implements ClusterTime {
       if (this.isConfirmed()) return undefined;
     }
     if (this.#wait !== undefined) return this.#wait.done;
-    let resolve!: () => void;
-    const done = new Promise<void>((given) => {
-      resolve = given;
-    });
+    const { promise: done, resolve } = Promise.withResolvers<void>();
     const end = (): void => {
       timer.cancel();
       wait.done = undefined;

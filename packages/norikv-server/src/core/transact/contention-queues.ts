@@ -186,10 +186,7 @@ export class ContentionQueues {
     if (run === 1 && queue.durationMs > QUICK_RUN_MS) return 0;
     if (hasRoom(queue, nowMs) || this.#waiterCount >= WAITERS_MAX) return this.#grant(queue, pool);
     const isCongested = pool !== undefined && nowMs < queue.congestedUntilMs;
-    if (
-      isCongested &&
-      (queue.pooledWaiter !== undefined || [...queue.permits.values()].some((permit) => permit.pool))
-    ) {
+    if (isCongested && (queue.pooledWaiter !== undefined || queue.permits.values().some((permit) => permit.pool))) {
       const outcome = this.#refuse(queue, { deadlineMs, pool });
       return typeof outcome === 'number' ? outcome : Promise.reject(outcome);
     }

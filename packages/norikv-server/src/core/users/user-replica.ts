@@ -108,11 +108,9 @@ export class UserReplica {
     const { meta } = this.#deps;
     const stored = (): number => meta.savedUsersRevision;
     if (stored() >= revision) return stored();
-    let unsubscribe = (): void => {};
-    const reached = new Promise<void>((resolve) => {
-      unsubscribe = meta.onUsersChange(() => {
-        if (stored() >= revision) resolve();
-      });
+    const { promise: reached, resolve } = Promise.withResolvers<void>();
+    const unsubscribe = meta.onUsersChange(() => {
+      if (stored() >= revision) resolve();
     });
     await within(this.#clock, STORE_TIMEOUT_MS, reached);
     unsubscribe();

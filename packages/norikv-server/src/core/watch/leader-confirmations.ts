@@ -66,7 +66,7 @@ export class LeaderConfirmations {
   }
 
   get reachesAll(): boolean {
-    return [...this.#groups.keys()].every((group) => !this.isUnreachable(group));
+    return this.#groups.keys().every((group) => !this.isUnreachable(group));
   }
 
   isRetained(group: GroupId): boolean {

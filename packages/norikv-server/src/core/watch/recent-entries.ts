@@ -52,7 +52,7 @@ export class RecentEntries {
     }
     window.end = positionOf(end);
     while (this.#bytes > BYTES_MAX) {
-      const largest = [...this.#windows.values()].reduce((a, b) => (b.bytes > a.bytes ? b : a));
+      const largest = this.#windows.values().reduce((a, b) => (b.bytes > a.bytes ? b : a));
       this.#drop(largest, Math.ceil(largest.entries.length / 2));
     }
   }

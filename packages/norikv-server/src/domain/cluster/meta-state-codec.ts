@@ -135,7 +135,7 @@ const readTopology = (from: ByteReader, state: StoredMetaState): void => {
   const { boundary, ...split } = state.split;
   if (boundary?.start.index === 0) state.split = split.attempt === 0 ? NO_SPLIT : split;
   state.topology = { revision: from.varint(), leaderZones: readZones(from), lowering: readRemovals(from) };
-  if ([...state.topology.lowering.keys()].some((groupIndex) => groupIndex >= state.groups.length)) {
+  if (state.topology.lowering.keys().some((groupIndex) => groupIndex >= state.groups.length)) {
     throw new RangeError('an unknown group is being lowered');
   }
 };

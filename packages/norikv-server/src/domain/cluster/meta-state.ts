@@ -143,7 +143,7 @@ export class MetaState {
 
   /** Whether a restore wrote this state, and no member has registered since. Registering needs a quorum. */
   get awaitsQuorum(): boolean {
-    return this.#nodes.size > 0 && [...this.#nodes.keys()].every((nodeId) => this.awaitsFirstStart(nodeId));
+    return this.#nodes.size > 0 && this.#nodes.keys().every((nodeId) => this.awaitsFirstStart(nodeId));
   }
 
   /** The members, with `self` as it runs now. Its settings apply before the meta group has registered them. */
@@ -356,7 +356,7 @@ export class MetaState {
       return refuse('NODE_EXISTS', `Another node has replaced node ${id} meanwhile.`);
     }
     if (node.capabilities.level < Math.max(this.level, TOPOLOGY_LEVEL)) return tooOld(node);
-    if ([...this.#nodes.values()].some((other) => other.id !== id && levelOfNode(other) < TOPOLOGY_LEVEL)) {
+    if (this.#nodes.values().some((other) => other.id !== id && levelOfNode(other) < TOPOLOGY_LEVEL)) {
       return refuse('TOO_OLD', 'A node does not support reused node IDs. Upgrade it first.');
     }
     const orphan = this.#orphanRefusal(id);

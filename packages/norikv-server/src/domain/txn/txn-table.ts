@@ -129,7 +129,7 @@ export class TxnTable {
 
   /** Whether a later time would make a shared lock exclusive. */
   get sharesExpiringKey(): boolean {
-    return [...this.#sharers.keys()].some((key) => !this.#locks.has(key) && Number.isFinite(this.#expiryOf(key)));
+    return this.#sharers.keys().some((key) => !this.#locks.has(key) && Number.isFinite(this.#expiryOf(key)));
   }
 
   /** Makes the shared locks of the keys exclusive that have expired by the group's time. The encoding is unaffected. */

@@ -150,7 +150,7 @@ const changeUser = (user: User | undefined, change: UserChange): User | UserRefu
 const userProblem = (user: User, users: ReadonlyMap<string, User>): string | undefined => {
   const own = new Set(user.tokens.flatMap(({ id, hash }) => [id, hash]));
   const isTaken = (other: User) => other !== user && other.tokens.some(({ id, hash }) => own.has(id) || own.has(hash));
-  if (own.size < 2 * user.tokens.length || [...users.values()].some(isTaken)) {
+  if (own.size < 2 * user.tokens.length || users.values().some(isTaken)) {
     return 'A token with the same ID or hash already exists. Generate a new one.';
   }
   return grantCountProblem(user.grants.length) ?? tokenCountProblem(user.tokens.length);

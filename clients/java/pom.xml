@@ -4,7 +4,7 @@
   <modelVersion>4.0.0</modelVersion>
   <groupId>io.github.norikv</groupId>
   <artifactId>norikv-client</artifactId>
-  <version>0.8.0</version>
+  <version>0.9.0</version>
   <name>norikv-client</name>
   <description>The NoriKV client for Java</description>
   <licenses>

@@ -15,4 +15,4 @@ images:
   # No image is published. Build deploy/Dockerfile, and name the result here.
   - name: norikv
     newName: norikv
-    newTag: 0.8.0
+    newTag: 0.9.0

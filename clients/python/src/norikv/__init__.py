@@ -43,7 +43,7 @@ lazy from ._types import (
 )
 lazy from ._watch import AsyncWatch, Watch
 
-__version__ = "0.8.0"
+__version__ = "0.9.0"
 
 __all__ = [
     "DELETE",

@@ -108,7 +108,11 @@ describe.skipIf(isSkipped)(PAGE, { timeout: 60_000 }, () => {
 
   /** Returns what the README's first program prints. */
   const followReadme = async () => {
-    const [start, ...commands] = shellBlocks('README.md')[0].replace(/ +#.*/g, '').trim().split('\n');
+    const [start, ...commands] = shellBlocks('README.md')
+      .find((block) => block.startsWith('npm start'))
+      .replace(/ +#.*/g, '')
+      .trim()
+      .split('\n');
     const rpc = await startNode(`${start} --`, clone, WAIT.timeout);
     for (const command of commands) await run(`${command} --endpoints ${rpc}`, clone);
     const program = readmeExample('Import a client').bundled;

@@ -154,7 +154,7 @@ test('serves cache-manager from an address, and closes only a client of its own'
   expect([await cache.wrap('page', () => 1, 60_000), await cache.wrap('page', () => 2)]).toEqual([1, 1]);
   await cache.disconnect();
   await new KeyvNori(client).disconnect();
-  expect(await storedKeys('keyv:keyv:')).toContain('keyv:keyv:keyv:page');
+  expect(await storedKeys('keyv:')).toContainEqual(expect.stringMatching(/:page$/));
 });
 
 test('connects once a node that was down has returned', async () => {

@@ -3,7 +3,7 @@ import { readFileSync } from 'node:fs';
 import { checkLinearizability, UNKNOWN } from 'nori-testkit';
 import { expect, test } from 'vitest';
 import { ViewReader } from '../views/view-reader.js';
-import { TXN_MODEL, TxnHistories } from './txn-histories.js';
+import { checkHistory, TXN_MODEL, TxnHistories } from './txn-histories.js';
 
 /** Recorded by the simulation: after a stall, about twenty operations on three keys return at once. */
 const RECORDED = readFileSync(new URL('stalled-history.jsonl', import.meta.url), 'utf8');
@@ -17,6 +17,24 @@ const parse = (text: string) =>
 
 test('a history with twenty concurrent operations is decided in few steps', () => {
   expect(checkLinearizability(TXN_MODEL, parse(RECORDED), { stepsMax: 1000 }).result).toBe('linearizable');
+});
+
+test('a snapshot is placed among the stalled writes of one group and the later writes of another', () => {
+  const version = (index) => ({ term: 1, index });
+  const put = (key, index, callAt, returnAt) => ({
+    process: index,
+    input: { tag: 't', id: index, request: 'put', txn: { writes: [{ kind: 'put', key, value: `${index}` }] } },
+    output: { kind: 'written', version: version(index) },
+    callAt,
+    returnAt,
+  });
+  const sees = Object.entries({ a: 1, b: 123 }).map(([key, at]) => ({ key, value: `${at}`, version: version(at) }));
+  const history = [
+    put('a', 1, 0, 1),
+    { process: 0, input: { tag: 't', id: 0, request: 'snapshot', sees, txn: {} }, callAt: 2, returnAt: 200 },
+    ...Array.from({ length: 24 }, (_, at) => [put('a', 2 + at, 3 + at, 100), put('b', 100 + at, 3 + at, 3.5 + at)]),
+  ];
+  expect(checkHistory(history.flat()).result).toBe('linearizable');
 });
 
 test('a read of a value that was never written is a violation', () => {

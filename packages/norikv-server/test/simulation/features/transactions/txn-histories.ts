@@ -1,6 +1,14 @@
 // Short histories of transactions and plain operations on a few keys, checked for strict serializability. The model
 // holds all keys of a history together, and shares no code with the server. views.ts adds snapshots and callbacks.
-import { checkLinearizability, FAILED, type Operation, type Rng, type SequentialModel, UNKNOWN } from 'nori-testkit';
+import {
+  checkLinearizability,
+  FAILED,
+  type Operation,
+  type Rng,
+  type SequentialModel,
+  UNKNOWN,
+  type Verdict,
+} from 'nori-testkit';
 import type { Caller } from '../../clients/caller.js';
 import type { Request, Result, Version } from '../../clients/requesters.js';
 import { type TextCheck, type TextTxn, type TextWrite, TXN_PREFIX, versionText } from '../../clients/txn-requests.js';
@@ -8,6 +16,7 @@ import type { ObservedEntry, ObservedPart } from '../../cluster/group-model.js';
 import type { Simulation } from '../../runner/simulation.js';
 
 const OPERATIONS_PER_HISTORY = 30;
+const QUICK_STEPS_MAX = 50_000;
 const KEY_NAMES = ['a', 'b', 'c'];
 /** With the feature `crossGroup`: two keys with the history's hash tag, and two without. */
 const spreadKeysOf = (tag: string): string[] => [`${tag}a`, `${tag}b`, `${untagged(tag)}c`, `${untagged(tag)}d`];
@@ -165,6 +174,15 @@ export const TXN_MODEL: SequentialModel<State, Input, Output> = {
   orderHint,
   isRead,
   readsRefineState: true,
+};
+
+/** The log indexes of different groups are unrelated, so their order can mislead the search. Then the returns guide it. */
+export const checkHistory = (operations: readonly Operation<Input, Output>[]): Verdict<Input, Output> => {
+  for (const model of [TXN_MODEL, { ...TXN_MODEL, orderHint: undefined }]) {
+    const verdict = checkLinearizability(model, operations, { stepsMax: QUICK_STEPS_MAX });
+    if (verdict.result !== 'undecided') return verdict;
+  }
+  return checkLinearizability(TXN_MODEL, operations);
 };
 
 export class TxnHistories {
@@ -374,7 +392,7 @@ export class TxnHistories {
         };
       });
     });
-    const verdict = checkLinearizability(TXN_MODEL, [...operations, ...expiries]);
+    const verdict = checkHistory([...operations, ...expiries]);
     if (verdict.result === 'not-linearizable') throw new Error(`Not strictly serializable: ${verdict.violation.text}`);
     if (verdict.result === 'undecided') throw new Error(`The history of ${verdict.partition} could not be checked`);
   }

@@ -6,9 +6,12 @@ import { NodeError } from '../../domain/node-error.js';
 import { ELECTION_MS, ELECTION_TIMEOUT_MS } from '../../domain/timing.js';
 import type { GroupControl } from '../../ports/group-control.js';
 
-/** Entries that a replica may lack and still count as caught up. */
+/** Entries that a voter may lack and still count as caught up. */
 const LAG_MAX = 64;
-/** A learner may instead lag by this time. On a long link, a busy group always has more entries in flight. */
+/**
+ * A learner may lag by this time. A count would not do: on a long link, a busy group always has many entries in flight.
+ * On a slow one, a few large entries take so long that the next leader may no longer have them.
+ */
 const ROUND_MS = ELECTION_TIMEOUT_MS;
 const POLL_MS = 20;
 
@@ -19,8 +22,6 @@ export class RaftGroupControl implements GroupControl {
   readonly #triedTargets = new Set<number>();
   readonly #isDamaged: () => boolean;
   readonly #clock: Clock;
-  /** By learner: the end of the log when it began to replay. The next leader may lack the entries up to there. */
-  readonly #replayEnds = new Map<number, number>();
   /** The end of the log at a recent time. */
   #round = { lastIndex: 0, startMs: Number.NEGATIVE_INFINITY };
 
@@ -49,14 +50,12 @@ export class RaftGroupControl implements GroupControl {
   isCaughtUp(replicaId: number): boolean {
     const { progress, lastIndex } = this.group.status();
     const replica = progress.find(({ id }) => id === replicaId);
-    if (replica?.state !== 'replicate' || !replica.learner) this.#replayEnds.delete(replicaId);
-    else if (!this.#replayEnds.has(replicaId)) this.#replayEnds.set(replicaId, lastIndex);
     // In any other state the replica may have no data at all, which a short log would make look like a small lag.
     if (replica?.state !== 'replicate' || !replica.recentActive) return false;
-    if (replica.match < (this.#replayEnds.get(replicaId) ?? 0)) return false;
+    if (!replica.learner) return replica.match + LAG_MAX >= lastIndex;
     const nowMs = this.#clock.monotonic();
     if (nowMs - this.#round.startMs > ROUND_MS) this.#round = { lastIndex, startMs: nowMs };
-    return replica.match + LAG_MAX >= lastIndex || (replica.learner && replica.match >= this.#round.lastIndex);
+    return replica.match >= this.#round.lastIndex;
   }
 
   add(replicaIds: readonly number[], as: 'learner' | 'voter'): Promise<void> {

@@ -30,15 +30,16 @@ test('writes are not paced for a transfer that fails even at the floor', () => {
 });
 
 test.each([
-  [60, true],
-  [1500, false],
-])('a learner of a busy group that lags by %s ms can be promoted: %s', (lagMs, expected) => {
+  [60, 5, true],
+  [1500, 5, false],
+  [3000, 0.01, false],
+])('a learner that lags by %s ms, at %s entries per ms, can be promoted: %s', (lagMs, rate, expected) => {
   const clock = new VirtualClock();
   const status = () => {
-    const lastIndex = 10_000 + 5 * clock.monotonic();
+    const lastIndex = 10_000 + rate * clock.monotonic();
     return {
       lastIndex,
-      progress: [{ id: 2, learner: true, state: 'replicate', recentActive: true, match: lastIndex - 5 * lagMs }],
+      progress: [{ id: 2, learner: true, state: 'replicate', recentActive: true, match: lastIndex - rate * lagMs }],
     };
   };
   const control = new RaftGroupControl({ status }, clock, () => false);

@@ -112,7 +112,11 @@ describe.skipIf(skipping(!IS_CI, 'set CI=true (needs the npm registry)'))('compo
       '.yarnrc.yml': `npmRegistryServer: "${url}"\nunsafeHttpWhitelist: [127.0.0.1]\nenableTelemetry: false\ntsEnableAutoTypes: false\n`,
     };
     for (const [file, text] of Object.entries(files)) writeFileSync(join(cwd, file), text);
-    const env = { PATH: process.env.PATH, HOME: mkdtempSync(join(scratch, 'home-')) };
+    const env = {
+      PATH: process.env.PATH,
+      HOME: mkdtempSync(join(scratch, 'home-')),
+      pnpm_config_update_notifier: 'false',
+    };
     const shell = (command) =>
       run('sh', ['-c', command], { cwd, env }).catch((error) => expect.fail(error.message + error.stdout));
     for (const command of commands) await shell(command.replace('npm install', install));

@@ -119,6 +119,7 @@ func (c *Client) transact(ctx context.Context, work func(tx *Tx) error, options 
 	// A commit that the deadline interrupts has an unknown outcome, so none starts with less than reserve left.
 	reserve, reserveMax := time.Duration(0), time.Until(deadline)/4
 	var contended string
+	var hasWritten bool
 	if latest := c.latestConflict.Load(); latest != nil && time.Since(latest.at) < conflictNamedFor {
 		contended = latest.hint
 	}
@@ -127,7 +128,7 @@ func (c *Client) transact(ctx context.Context, work func(tx *Tx) error, options 
 			return errClosed
 		}
 		tx := &Tx{client: c, ctx: ctx, scope: newScope(ctx), runs: call.reruns, opening: make(chan struct{}, 1)}
-		tx.number, tx.queueKey, tx.level = uint32(call.conflicts+1), contended, level
+		tx.number, tx.queueKey, tx.hasWritten, tx.level = uint32(call.conflicts+1), contended, hasWritten, level
 		tx.functionCtx = context.WithValue(ctx, scopeKey{}, tx.scope)
 		err := tx.run(work)
 		failure := tx.failure
@@ -159,6 +160,7 @@ func (c *Client) transact(ctx context.Context, work func(tx *Tx) error, options 
 			return err
 		}
 		call.conflict, call.conflictKey, contended = messageOf(failure), keyOf(failure), tx.contended
+		hasWritten = hasWritten || len(tx.writes.list) > 0
 		c.latestConflict.Store(&contention{contended, time.Now()})
 		if err := call.countConflict(call.conflict, call.conflictKey); err != nil {
 			return err
@@ -201,6 +203,8 @@ type Tx struct {
 	// number counts the runs from 1, and queueKey names the latest conflict. The request that opens the view has both.
 	number   uint32
 	queueKey string
+	// hasWritten is whether an earlier run has made a write. That request has it too.
+	hasWritten bool
 	// level is in every request, because a view does not remember it.
 	level norikvpb.Consistency
 

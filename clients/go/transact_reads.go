@@ -153,7 +153,7 @@ func (tx *Tx) sendUnlessOpen(request *norikvpb.TxnRequest, onlyToOpen bool) (*no
 	}
 	defer func() { <-tx.opening }()
 	request.OpenView = norikvpb.ViewKind_VIEW_KIND_TRANSACTION
-	request.Run, request.Contended = tx.number, bytesOf(tx.queueKey)
+	request.Run, request.Contended, request.HasWritten = tx.number, bytesOf(tx.queueKey), tx.hasWritten
 	response, err := tx.client.sendToView(tx.ctx, request)
 	tx.view = response.GetView()
 	return response, err

@@ -88,6 +88,23 @@ func TestTransactNamesTheLatestConflictWhenItOpensAView(t *testing.T) {
 	})
 }
 
+func TestTransactTellsTheNodeOnceARunHasWritten(t *testing.T) {
+	simulate(t, oneNode, func(w *network) {
+		db := w.connect()
+		result := start(func() error {
+			return db.transact(w.Context(), func(tx *Tx) error {
+				_, _ = tx.Get("a")
+				return tx.Delete("b")
+			})
+		})
+		w.serveTxn(openAndGetA+` run: 1`, foundA)
+		w.failNext(conflict)
+		w.serveTxn(openAndGetA+` run: 2 has_written: true`, foundA)
+		w.serveTxn("", `writes {}`)
+		w.wantSuccess(<-result)
+	})
+}
+
 func TestTransactRerunsAPanicOnlyAfterAConflict(t *testing.T) {
 	simulate(t, oneNode, func(w *network) {
 		result := w.transact(func(tx *Tx) error {

@@ -34,7 +34,7 @@ func (w *network) serveTxn(request, response string) *norikvpb.OperationFrame {
 		got.Lock.Waiter = nil
 	}
 	if !strings.Contains(request, "run:") {
-		got.Run, got.Contended = 0, nil
+		got.Run, got.Contended, got.HasWritten = 0, nil, false
 	}
 	if !strings.Contains(request, "get_many:") {
 		got.GetMany = 0

@@ -1457,7 +1457,10 @@ type TxnRequest struct {
 	GetMany GetMany `protobuf:"varint,16,opt,name=get_many,json=getMany,proto3,enum=norikv.v1.GetMany" json:"get_many,omitempty"`
 	// Makes the request one step of a range delete. It counts as a write, and nothing else is allowed beside it but
 	// `identity`.
-	DeleteRange   *DeleteRange `protobuf:"bytes,17,opt,name=delete_range,json=deleteRange,proto3" json:"delete_range,omitempty"`
+	DeleteRange *DeleteRange `protobuf:"bytes,17,opt,name=delete_range,json=deleteRange,proto3" json:"delete_range,omitempty"`
+	// With `run`: an earlier run of the function has made a write. Otherwise, a function that keeps conflicting may only
+	// read, so the node lets it read a snapshot.
+	HasWritten    bool `protobuf:"varint,18,opt,name=has_written,json=hasWritten,proto3" json:"has_written,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1609,6 +1612,13 @@ func (x *TxnRequest) GetDeleteRange() *DeleteRange {
 		return x.DeleteRange
 	}
 	return nil
+}
+
+func (x *TxnRequest) GetHasWritten() bool {
+	if x != nil {
+		return x.HasWritten
+	}
+	return false
 }
 
 // Deletes the keys that a range had at one instant. A key that is written after that instant stays. Up to 1,000 keys
@@ -2964,7 +2974,7 @@ const file_norikv_v1_kv_proto_rawDesc = "" +
 	"\x04view\x18\x05 \x01(\fR\x04view\x12\x16\n" +
 	"\x06cursor\x18\x06 \x01(\tR\x06cursor\x12\x1a\n" +
 	"\bprevious\x18\a \x01(\tR\bprevious\x12\x1a\n" +
-	"\bbackward\x18\b \x01(\bR\bbackward\"\xad\x05\n" +
+	"\bbackward\x18\b \x01(\bR\bbackward\"\xce\x05\n" +
 	"\n" +
 	"TxnRequest\x12+\n" +
 	"\x06checks\x18\x01 \x03(\v2\x13.norikv.v1.TxnCheckR\x06checks\x12\x14\n" +
@@ -2986,7 +2996,9 @@ const file_norikv_v1_kv_proto_rawDesc = "" +
 	"\x0fsnapshot_prefix\x18\x0f \x01(\fR\x0esnapshotPrefix\x128\n" +
 	"\vconsistency\x18\x0e \x01(\x0e2\x16.norikv.v1.ConsistencyR\vconsistency\x12-\n" +
 	"\bget_many\x18\x10 \x01(\x0e2\x12.norikv.v1.GetManyR\agetMany\x129\n" +
-	"\fdelete_range\x18\x11 \x01(\v2\x16.norikv.v1.DeleteRangeR\vdeleteRange\"\xcb\x01\n" +
+	"\fdelete_range\x18\x11 \x01(\v2\x16.norikv.v1.DeleteRangeR\vdeleteRange\x12\x1f\n" +
+	"\vhas_written\x18\x12 \x01(\bR\n" +
+	"hasWritten\"\xcb\x01\n" +
 	"\vDeleteRange\x12\x16\n" +
 	"\x06prefix\x18\x01 \x01(\fR\x06prefix\x12\x19\n" +
 	"\x05start\x18\x02 \x01(\fH\x00R\x05start\x88\x01\x01\x12'\n" +

@@ -66,7 +66,7 @@ final class ScanOverlayTest {
       var model = new TreeMap<String, String>();
       for (int i = random.nextInt(30); i > 0; i--) model.put(letter(random), "stored");
       var store = new Store(new TreeMap<>(model), random);
-      var tx = new NoriTransaction(new TransactRun(store, 1, ByteString.EMPTY));
+      var tx = new NoriTransaction(new TransactRun(store, 1, ByteString.EMPTY, false));
       for (int step = 0; step < 8; step++) scanAndWrite(tx, model, random, "seed " + seed + ", step " + step);
     }
   }

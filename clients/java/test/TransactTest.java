@@ -19,6 +19,7 @@ import java.util.Map;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
+import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.ForkJoinPool;
 import java.util.concurrent.ForkJoinTask;
 import java.util.concurrent.FutureTask;
@@ -62,6 +63,26 @@ final class TransactTest {
   private static <T extends Runnable> T started(T task) {
     later(task);
     return task;
+  }
+
+  @Test
+  void tellsTheNodeOnceARunHasWritten(ScriptedNode node) {
+    List<Boolean> told = new CopyOnWriteArrayList<>();
+    node.onRow = row -> {
+      boolean isOpening = row.txn().getRun() > 0;
+      if (isOpening) told.add(row.txn().getHasWritten());
+      // The first run conflicts in its read, and the second in its commit.
+      if (told.size() == (isOpening ? 1 : 2)) row.refuse(Code.CONFLICT);
+      else serve(row);
+    };
+    try (NoriClient db = builder(node).connect()) {
+      db.transact(tx -> {
+        tx.get("a");
+        tx.put("b", "1");
+        return null;
+      });
+    }
+    check(told.equals(List.of(false, false, true)), "has_written was " + told);
   }
 
   @Test

@@ -59,6 +59,19 @@ class ViewsTest(NodesTest):
         child.join(TIMEOUT)
         self.assertEqual(child.exitcode, 0)
 
+    def test_tells_the_node_once_a_run_has_written(self) -> None:
+        runs = itertools.count(1)
+
+        def work(tx: norikv.Transaction) -> None:
+            tx.get(self.a)
+            tx.put(self.b, "2")
+            if next(runs) == 1:
+                with self.db.outside():
+                    self.db.put(self.a, "2")
+
+        self.db.transact(work)
+        self.assertEqual([request.has_written for request in self.requests() if request.run], [False, True])
+
 
 class SnapshotTest(ViewsTest):
     def assert_closed_on_the_nodes(self) -> None:

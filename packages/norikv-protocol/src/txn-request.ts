@@ -67,6 +67,7 @@ export interface TxnFields {
   readonly implicit?: boolean | undefined;
   readonly run?: number | undefined;
   readonly contended?: Uint8Array | undefined;
+  readonly hasWritten?: boolean | undefined;
   readonly snapshotPrefix?: Uint8Array | undefined;
   /** Undefined: linearizable. */
   readonly consistency?: 'lease' | 'linearizable' | undefined;
@@ -136,6 +137,7 @@ const writeTxn = (txn: TxnFields, to: FieldWriter): void => {
   if (txn.snapshotPrefix !== undefined) to.bytes(15, txn.snapshotPrefix);
   if (txn.getMany !== undefined) to.integer(16, GET_MANY.indexOf(txn.getMany) + 1);
   if (txn.deleteRange !== undefined) writeDeleteRange(txn.deleteRange, to);
+  if (txn.hasWritten) to.integer(18, 1);
 };
 
 const writeDeleteRange = (range: DeleteRangeFields, to: FieldWriter): void => {
@@ -225,6 +227,7 @@ class TxnRequestDecoder extends FieldReader {
     else if (tag >>> 3 === 15) fields.snapshotPrefix = nonEmpty(this.bytes(wire));
     else if (tag >>> 3 === 16) fields.getMany = choiceOf('get_many', GET_MANY, this.uint32(wire));
     else if (tag >>> 3 === 17) fields.deleteRange = this.#deleteRange(wire, fields.deleteRange);
+    else if (tag >>> 3 === 18) fields.hasWritten = this.uint32(wire) !== 0;
     else this.skip(wire);
     return fields;
   }

@@ -71,12 +71,14 @@ class Transact:
         self._conflict: NoriError | None = None
         self._latest_conflict = latest_conflict
         self._contended = latest_conflict.get()
+        self._has_written = False
         self._commit_time = 0.0
 
     @contextmanager
     def running(self) -> Iterator[Run]:
         function = RunningFunction(self._client, "transact", "Use tx, and pass tx to helpers")
-        run = Run(self.scope, function, self._reruns.conflicts + 1, self._contended, self._level)
+        hints = {"run": self._reruns.conflicts + 1, "contended": self._contended, "has_written": self._has_written}
+        run = Run(self.scope, function, hints, self._level)
         try:
             yield run
         except BaseException as raised:
@@ -112,6 +114,7 @@ class Transact:
             return True
         except ConflictError as conflict:
             self._conflict, self._contended = copy_error(conflict), run.contended
+            self._has_written = self._has_written or bool(run.writes.all())
             self._latest_conflict.set(run.contended)
         except NoriError as failure:
             self._explain_timeout(failure, run)
@@ -174,9 +177,7 @@ class Run(Notifier):
     - A run with a failed request never commits, even if the function has caught the error.
     """
 
-    def __init__(
-        self, scope: Scope, function: RunningFunction, number: int, latest_conflict: bytes, level: int
-    ) -> None:
+    def __init__(self, scope: Scope, function: RunningFunction, hints: dict[str, Any], level: int) -> None:
         super().__init__()
         self.function = function
         self.writes = WriteBuffer()
@@ -197,7 +198,7 @@ class Run(Notifier):
         self._scope = scope
         self._level = level
         """The level is in every request, because a view does not remember it."""
-        self._hints: dict[str, Any] = {"run": number, "contended": latest_conflict}
+        self._hints = hints
         self._pid = os.getpid()
         self._view = b""
         self._adding = threading.RLock()

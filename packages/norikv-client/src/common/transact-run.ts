@@ -28,7 +28,7 @@ interface Batch {
 }
 
 /** What a run tells the node that opens its view, so that the node can queue it behind conflicting transactions. */
-export type QueueHints = Pick<TxnFields, 'run' | 'contended'>;
+export type QueueHints = Pick<TxnFields, 'run' | 'contended' | 'hasWritten'>;
 
 const ALL_KEYS = new Uint8Array(0);
 

@@ -56,6 +56,7 @@ export const runTransact = async <Result>(
   let conflict: NoriError | undefined;
   const latest = host.scope.latestConflict;
   let contended = latest && clock.now() - latest.atMs < CONFLICT_NAMED_MS ? latest.contended : undefined;
+  let hasWritten = false;
   let commitMs = 0;
   let conflicts = 0;
   /** The last error of {@link timedOut}, which a read may have thrown. */
@@ -118,7 +119,7 @@ export const runTransact = async <Result>(
   const limits = (): OperationOptions => ({ timeoutMs: timeLeft(), signal });
   try {
     for (;;) {
-      run = new TransactRun(host, limits, { run: conflicts + 1, contended });
+      run = new TransactRun(host, limits, { run: conflicts + 1, contended, hasWritten });
       try {
         const result = await attempt();
         let versions: Map<string, Version> | undefined;
@@ -135,6 +136,7 @@ export const runTransact = async <Result>(
         if (code !== 'CONFLICT') throw error;
       }
       conflict = run.failure!;
+      hasWritten ||= run.buffer.writes.size > 0;
       contended = run.contended?.length ? run.contended : undefined;
       host.scope.latestConflict = { contended, atMs: clock.now() };
       if (++conflicts === attemptsMax) {

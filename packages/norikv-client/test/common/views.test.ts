@@ -119,6 +119,8 @@ describe('transact', () => {
       [1, a],
       [1, undefined],
     ]);
+    const written = sent().flatMap(({ openView, hasWritten }) => (openView ? [hasWritten === true] : []));
+    expect(written).toEqual([false, false, true, false, false]);
   });
 
   test('a range of one key opens the view with a get, which needs only one leader', async () => {

@@ -187,8 +187,8 @@ describe('a read of busy keys', () => {
 });
 
 describe('a function whose later reads keep conflicting', () => {
-  const open = async (some, via, run, contended) => {
-    const { view, reads } = await c.settle(read(some, via, { openView: 'transaction', run, contended }));
+  const open = async (some, via, run, contended, hasWritten) => {
+    const { view, reads } = await c.settle(read(some, via, { openView: 'transaction', run, contended, hasWritten }));
     return { view, reads };
   };
 
@@ -232,11 +232,11 @@ describe('a function whose later reads keep conflicting', () => {
     await expect(c.get(view, keys)).rejects.toMatchObject({ code: 'CONFLICT' });
   });
 
-  test('takes no cut for a conflict of its commit, or while a group is down', async () => {
+  test('takes no cut once it has written, or while a group is down', async () => {
     await launch('spread');
     const via = c.leaderOf(2);
     const opens = vi.spyOn(c.nodes[via].parts.snapshots, 'open');
-    await open([keys[1]], via, 6, utf8(keys[1]));
+    await open([keys[1]], via, 6, utf8(keys[2]), true);
     await takeDown(1);
     expect(valuesOf({ ok: true, ...(await open([keys[1]], via, 12, utf8(keys[2]))) })).toEqual(['0']);
     expect(opens).not.toHaveBeenCalled();

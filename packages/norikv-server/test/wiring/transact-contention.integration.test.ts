@@ -76,6 +76,24 @@ describe.each(['current', 'released', 'rest'])('a %s client', (kind) => {
   });
 });
 
+test('a function that only reads the keys of queued transactions finishes in its sixth run', async () => {
+  const [writer, reader] = [cluster.client(), cluster.client()];
+  const keys = [...'uvwxyz'];
+  const writers = cluster.repeat(8, 3_000, () => {
+    const [from, to] = cluster.rng.shuffle(keys);
+    return writer(change((tx) => tx.get(from), to, 5));
+  });
+  await cluster.clock.advanceAsync(500);
+  let runs = 0;
+  const readAll = async (tx) => {
+    runs++;
+    for (const key of keys) await tx.get(key).then(() => cluster.sleep(30));
+  };
+  await cluster.timed(() => reader(readAll));
+  await cluster.settle(writers);
+  expect(runs).toBe(6);
+});
+
 test('a first run does not wait for slow transactions on its own key', async () => {
   const transact = cluster.client();
   const contender = () => transact(change(nothing, 'order', 300));

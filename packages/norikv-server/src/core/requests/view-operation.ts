@@ -36,8 +36,8 @@ export const decodeViewOperation = (message: TxnMessage): ViewOperation => {
 
   if (openView === 'snapshot') return { kind: 'openSnapshot', prefix: snapshotPrefix, implicit: message.implicit };
   if (openView === 'transaction') {
-    const { run, contended, pool } = message;
-    return { kind: 'openTransactionView', reads, scanPrefix, run, contended, pool };
+    const { run, contended, hasWritten, pool } = message;
+    return { kind: 'openTransactionView', reads, scanPrefix, run, contended, hasWritten, pool };
   }
 
   if (isCommit && reads.length > 0) {

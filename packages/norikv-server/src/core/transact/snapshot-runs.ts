@@ -1,6 +1,5 @@
 import type { Clock } from 'nori-io';
 import { LIMITS } from 'norikv-protocol';
-import { compareKeys } from '../../domain/kv/scan-range.js';
 import type { OpenTransactionView } from '../../domain/kv/txn-message.js';
 import type { View } from '../../domain/kv/view.js';
 import { asNodeError } from '../../domain/node-error.js';
@@ -9,23 +8,15 @@ import type { SnapshotViews } from '../../ports/views.js';
 
 /** The earliest run that reads a snapshot. Each further one has twice the number, because a cut delays all commits. */
 const FIRST_RUN = 6;
-/** The same behind a queue. That usually orders writers, whose runs a snapshot only makes longer. */
-const FIRST_QUEUED_RUN = 24;
 
 export interface SnapshotRunsDependencies {
   readonly clock: Clock;
   readonly snapshots: SnapshotViews;
 }
 
-/**
- * Whether a run should read a snapshot. The earliest does not if it has conflicted in its commit.
- * @param isQueued whether a contention queue orders the transactions on its conflict's key
- */
-export const needsSnapshot = ({ run = 0, reads, contended }: OpenTransactionView, isQueued: boolean): boolean => {
-  const first = isQueued ? FIRST_QUEUED_RUN : FIRST_RUN;
-  if (run < first || !Number.isInteger(Math.log2(run / first))) return false;
-  return run > FIRST_RUN || !reads.some((key) => contended !== undefined && compareKeys(key, contended) === 0);
-};
+/** A function that writes gains nothing from a snapshot, because its commit would conflict instead of its reads. */
+export const needsSnapshot = ({ run = 0, hasWritten }: OpenTransactionView): boolean =>
+  !hasWritten && run >= FIRST_RUN && Number.isInteger(Math.log2(run / FIRST_RUN));
 
 /**
  * The snapshots of the runs that keep conflicting (docs/rules.md, 21).

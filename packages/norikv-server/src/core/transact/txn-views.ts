@@ -189,7 +189,7 @@ export class TxnViews implements TransactionViews {
     this.#opened.inc();
     if (admitting instanceof Promise) request.onQueued?.();
     const place = admitting instanceof Promise ? await admitting : admitting;
-    if (needsSnapshot(open, this.#contention.isLimiting(place.queue))) {
+    if (needsSnapshot(open)) {
       const opened = await this.#openInSnapshot(place, request);
       if (opened !== undefined) return opened;
     }

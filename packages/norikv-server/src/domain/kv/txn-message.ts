@@ -18,6 +18,7 @@ export interface TxnMessage extends Txn {
   readonly implicit?: boolean | undefined;
   readonly run?: number | undefined;
   readonly contended?: Uint8Array | undefined;
+  readonly hasWritten?: boolean | undefined;
   readonly snapshotPrefix?: Uint8Array | undefined;
   readonly getMany?: 'keep' | 'last' | undefined;
   readonly deleteRange?: DeleteRangeFields | undefined;
@@ -44,6 +45,8 @@ export interface OpenTransactionView {
   readonly run: number | undefined;
   /** The key or prefix on which the previous run has conflicted. In a first run: that of another, recent call. */
   readonly contended: Uint8Array | undefined;
+  /** An earlier run has made a write. */
+  readonly hasWritten: boolean | undefined;
   readonly pool: PooledCaller | undefined;
 }
 

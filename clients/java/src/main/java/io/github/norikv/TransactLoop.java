@@ -69,16 +69,18 @@ final class TransactLoop implements TransactRun.Sender {
   <R, E extends Exception> TransactResult<R> run(NoriTransaction.Work<R, E> work) throws E {
     Contention latest = session.latestConflict;
     ByteString contended = latest != null && Time.now() - latest.at < CONFLICT_NAMED ? latest.hint : ByteString.EMPTY;
+    boolean hasWritten = false;
     for (int rerun = 0;; rerun++) {
       if (rerun > IMMEDIATE_RERUNS) {
         long mostMs = Math.min(1L << Math.min(rerun - IMMEDIATE_RERUNS, 10), BACKOFF_MAX_MS);
         Time.pause(ThreadLocalRandom.current().nextLong(mostMs * Time.MS));
       }
       checkActive(0);
-      var run = new TransactRun(this, rerun + 1, contended);
+      var run = new TransactRun(this, rerun + 1, contended, hasWritten);
       TransactResult<R> committed = attempt(run, work);
       if (committed != null) return committed;
       contended = run.contended();
+      hasWritten |= run.hasWrites();
       session.latestConflict = new Contention(contended, Time.now());
       if (rerun + 1 == maxAttempts) throw gaveUp(Code.CONFLICT, "with maxAttempts " + maxAttempts, null);
     }

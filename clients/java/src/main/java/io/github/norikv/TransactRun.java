@@ -64,16 +64,21 @@ final class TransactRun {
   private final AtomicBoolean shouldWarn = new AtomicBoolean();
   private ByteString view = ByteString.EMPTY;
   private volatile ByteString contended = ByteString.EMPTY;
+  private volatile boolean hasWrites;
   private volatile boolean hasEnded;
 
-  TransactRun(Sender sender, int number, ByteString latestConflict) {
+  TransactRun(Sender sender, int number, ByteString latestConflict, boolean hasWritten) {
     this.sender = sender;
-    queueHints = TxnRequest.newBuilder().setRun(number).setContended(latestConflict).build();
+    queueHints = TxnRequest.newBuilder().setRun(number).setContended(latestConflict).setHasWritten(hasWritten).build();
   }
 
   /** The key or range of a {@code CONFLICT}. */
   ByteString contended() {
     return contended;
+  }
+
+  boolean hasWrites() {
+    return hasWrites;
   }
 
   /** Why the run cannot commit. After {@code CONFLICT}, another run may. */
@@ -131,6 +136,7 @@ final class TransactRun {
       encoded.check();
       return use(() -> {
         encoded.message().getWritesList().forEach(writes::add);
+        if (encoded.message().getWritesCount() > 0) hasWrites = true;
         encoded.message().getChecksList().forEach(writes::check);
         return null;
       });

@@ -90,11 +90,14 @@ export class AdmissionOracle {
         budgets[name].ceiling + LIMITS.scanPageBytesMax + lightBytes,
       );
     }
-    // The largest claim of operations is a step of a range delete.
+    // A pipeline's row is admitted as one operation, and weighed once it is decoded. So each light account may take one
+    // step of a range delete, which is the heaviest row. The budget of responses bounds how many of those run.
     const { scans, rangeDeletes } = this.#sim.profile.has;
     const claim = scans || rangeDeletes ? operationsOf({ deleteRange: { step: new Uint8Array(0) } }) : 0;
+    const claims = Math.max(1, [...streams.keys()].filter(({ operations }) => operations.held >= claim).length);
+    const excess = claims * claim + (streams.size + 1) * LIGHT.operations;
     for (const name of ['operations', 'waiters'] as const) {
-      check(name, budgets[name].used, budgets[name].ceiling + claim + (streams.size + 1) * LIGHT.operations);
+      check(name, budgets[name].used, budgets[name].ceiling + excess);
     }
     for (const name of ['requests', 'operations', 'responses'] as const) {
       if (budgets[name].waiting.size > 0) this.#sim.count(`waited for ${name}`);

@@ -42,6 +42,15 @@ export const embeddedLoader = {
   },
 };
 
+/**
+ * esbuild wraps a lazily loaded module in an object whose only key is the module's path. V8 remembers at most 1,536 first
+ * keys of such literals. Every later object that starts with one key would get a new hidden class for each further
+ * key, which made protobuf's messages eight times as costly.
+ * @type {(code: string) => string}
+ */
+const withOneModuleKey = (code) =>
+  code.replaceAll(/\b(__(?:esm|commonJS)\d*\(\s*\{)\s*(async)?\s*"(?:[^"\\]|\\\n)*"(?=\s*\()/g, '$1$2 load');
+
 /** The sources by the name of the built file. The programs of a group are built together, which parses each file once. */
 const GROUPS = [
   {
@@ -97,7 +106,7 @@ export function buildPrograms(outdir, { hasChecks = false, only } = {}) {
       tsconfig: join(root, 'tsconfig.json'),
       plugins: [embedLz4, lazyBuiltins, ...plugins],
     });
-    for (const { path, text } of outputFiles) writeFileSync(path, asAscii(text));
+    for (const { path, text } of outputFiles) writeFileSync(path, asAscii(withOneModuleKey(text)));
     return metafile;
   };
   return Promise.all(GROUPS.map(buildGroup));

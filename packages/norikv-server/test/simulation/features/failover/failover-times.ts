@@ -2,7 +2,7 @@
 
 import type { Rng } from 'nori-testkit';
 import { META_GROUP } from '../../../../src/domain/cluster/groups.js';
-import { dataGroups, raftStatus } from '../../cluster/replicas.js';
+import { dataGroups, plannedNodes, raftStatus } from '../../cluster/replicas.js';
 import type { SimulatedNode } from '../../cluster/simulated-node.js';
 import type { Simulation } from '../../runner/simulation.js';
 import type { Feature } from '../feature.js';
@@ -19,8 +19,8 @@ const IDLE_MS = 6000;
 const IDLE_STALENESS_MS = 650;
 
 const allGroups = (sim: Simulation) => [META_GROUP, ...dataGroups(sim)];
-const terms = (sim: Simulation): string =>
-  String(allGroups(sim).map((group) => Math.max(...sim.nodes.map((node) => raftStatus(node, group)?.term ?? 0))));
+const terms = (sim: Simulation, groups = allGroups(sim)): string =>
+  String(groups.map((group) => Math.max(...sim.nodes.map((node) => raftStatus(node, group)?.term ?? 0))));
 
 const settle = async (sim: Simulation): Promise<void> => {
   await writeAll(sim, sim.nodes[0]!, false);
@@ -86,7 +86,8 @@ const replaceLeader = async (sim: Simulation, rng: Rng, fault: keyof typeof GAPS
 
 const keepLeaders = async (sim: Simulation, rng: Rng): Promise<void> => {
   await settle(sim);
-  const before = terms(sim);
+  const preferredOf = (group) => (group === META_GROUP ? undefined : plannedNodes(sim, group)[0]);
+  const before = new Map(allGroups(sim).map((group) => [group, [terms(sim, [group]), preferredOf(group)]]));
   const paused = sim.nodes.find(({ parts }) => parts!.opened.log.mayLead(dataGroups(sim)[0]!))!;
   for (const [isReset, isPaused] of rng.shuffle([
     [true, false],
@@ -100,7 +101,12 @@ const keepLeaders = async (sim: Simulation, rng: Rng): Promise<void> => {
     await sim.pause(500);
     paused.resume();
     await sim.pause(2000);
-    if (terms(sim) !== before) throw new Error(`The terms have changed from ${before} to ${terms(sim)}`);
+    for (const [group, [term, preferred]] of before) {
+      const now = terms(sim, [group]);
+      // `gather` prefers another leader to one that was briefly unfit. That is a planned transfer, and no election.
+      if (sim.profile.settings.leaderPlacement === 'gather' && preferredOf(group) !== preferred) before.delete(group);
+      else if (now !== term) throw new Error(`The term of group ${group} has changed from ${term} to ${now}`);
+    }
   }
   sim.count('leaders kept');
 };

@@ -43,9 +43,9 @@ export const embeddedLoader = {
 };
 
 /**
- * esbuild wraps a lazily loaded module in an object whose only key is the module's path. V8 remembers at most 1,536 first
- * keys of such literals. Every later object that starts with one key would get a new hidden class for each further
- * key, which made protobuf's messages eight times as costly.
+ * esbuild wraps a lazily loaded module in an object whose only key is the module's path. V8 remembers only a limited
+ * number of first keys of such literals. Every later object that starts with one key, such as a protobuf message, would
+ * then get a new hidden class for each further key.
  * @type {(code: string) => string}
  */
 const withOneModuleKey = (code) =>

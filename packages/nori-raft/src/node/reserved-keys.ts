@@ -14,7 +14,7 @@ let aliasCount = 0;
 export const aliasingKeyDecoder: NonNullable<DecoderOptions['keyDecoder']> = {
   canBeCached: (length: number): boolean => RESERVED.some((key) => key.length === length),
   decode(bytes: Uint8Array, at: number, length: number): string {
-    const key: string = Buffer.prototype.utf8Slice.call(bytes, at, at + length);
+    const key = Buffer.from(bytes.buffer, bytes.byteOffset + at, length).toString();
     if (!RESERVED.includes(key)) return key;
     aliasCount++;
     return MARK + key;

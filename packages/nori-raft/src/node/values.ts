@@ -199,8 +199,11 @@ export const decodeValue = (bytes: Uint8Array, decoder: Decoder = newDecoder()):
 
 /** Decodes consecutive values, which may span chunks. */
 export async function* decodeValues(chunks: AsyncIterable<Uint8Array>): AsyncIterable<unknown> {
-  const restoreKeys = keyRestorer();
-  for await (const value of newDecoder().decodeStream(chunks)) yield restoreKeys(value);
+  let restoreKeys = keyRestorer();
+  for await (const value of newDecoder().decodeStream(chunks)) {
+    yield restoreKeys(value);
+    restoreKeys = keyRestorer();
+  }
 }
 
 /** Whether two encoded values are equal. The order of keys may differ. */
